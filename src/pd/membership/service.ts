@@ -77,7 +77,7 @@ export function hostHooks(
       const { host, roster, soleList } = agent.report();
       return { epoch: roster.epoch, soleAddress: soleList === undefined ? "" : host.address };
     },
-    countsHosts: () => hasMachinePerHost(agent.report().roster),
+    hasMachinePerHost: () => hasMachinePerHost(agent.report().roster),
     mayLead: () => agent.mayLead(),
     facts: (patience) => agent.facts(patience),
     meetAll: () => agent.meetAll(),

@@ -1,48 +1,74 @@
-/**
- * The rule of clusters whose replicas count by host (`ScheduleCluster.countsHosts`): a host that has a
- * replica of a region gets no further one, because both would fail together. PURE.
- */
+/** A host that has a replica of a region gets no further one, because both would fail together. PURE. */
 import { EMPTY_BYTES } from "../../base/index.js";
-import { hostOfStore, type Id, isLeaving, type RegionInfo, type StoreInfo, storeIds } from "../core/index.js";
+import { groupOf, type Region } from "../../format/region/index.js";
+import { hostOfStore, type Id, isLeaving, type StoreInfo, storeIds, voters } from "../core/index.js";
 import type { ScheduleCluster } from "./cluster.js";
 
-/** Returns whether the rule applies, and one of `holders` is on the host of the store. */
-export function hostHasReplica({ basic, countsHosts }: ScheduleCluster, holders: readonly Id[], storeId: Id): boolean {
-  if (!countsHosts) return false;
-  const hostOf = (id: Id): string | undefined => {
-    const store = basic.getStore(id);
-    return store && hostOfStore(store);
+type HostOf = (store: StoreInfo) => string | Id;
+
+/**
+ * Returns what a host is for a region: the stores of one `rutile start`. Placement rules overrule that, because they
+ * may want two replicas there.
+ *
+ * Addresses only suggest that further stores share a machine. So they count only where no labels say better, and
+ * only while the region has one voter: then a wrong guess never costs a region the copies that it has.
+ */
+function hostRule({ basic, config, hasMachinePerHost, placement }: ScheduleCluster, region: Region): HostOf {
+  if (placement.rulesOf(region) !== undefined) return ({ meta }) => meta.id;
+  const isByAddress = hasMachinePerHost && config.locationLabels.length === 0 && voters(region).length === 1;
+  if (!isByAddress) return ({ meta }) => groupOf(meta);
+  // After a move, the stores of one `rutile start` report their new addresses one by one.
+  return (store) => hostOfStore(basic.getStore(groupOf(store.meta)) ?? store);
+}
+
+/** Returns whether one of `holders` is on the host of the store. */
+export function sharesHost(cluster: ScheduleCluster, region: Region, holders: readonly Id[], storeId: Id): boolean {
+  const rule = hostRule(cluster, region);
+  const hostOf = (id: Id): string | Id => {
+    const store = cluster.basic.getStore(id);
+    return store === undefined ? id : rule(store);
   };
   const host = hostOf(storeId);
   return holders.some((id) => hostOf(id) === host);
 }
 
 /** Returns whether the replica on `from`, one of `holders`, may move to `to`. Within its host it always may. */
-export function hostAdmitsMove(cluster: ScheduleCluster, holders: readonly Id[], from: Id, to: Id): boolean {
-  return !hostHasReplica(cluster, holders, to) || hostHasReplica(cluster, [from], to);
+export function hostAdmitsMove(
+  cluster: ScheduleCluster,
+  region: Region,
+  holders: readonly Id[],
+  { from, to }: { readonly from: Id; readonly to: Id },
+): boolean {
+  return !sharesHost(cluster, region, holders, to) || sharesHost(cluster, region, [from], to);
+}
+
+/** Returns how many replicas of the region the stores can hold. */
+export function countHosts(cluster: ScheduleCluster, region: Region, stores: readonly StoreInfo[]): number {
+  return new Set(stores.map(hostRule(cluster, region))).size;
 }
 
 function stayingStores({ basic }: ScheduleCluster): StoreInfo[] {
   return basic.getStores().filter(({ meta }) => !isLeaving(meta));
 }
 
-/** Returns whether the rule leaves no store for a further replica of the region. */
-export function isOnEveryHost(cluster: ScheduleCluster, { meta }: RegionInfo): boolean {
-  if (!cluster.countsHosts) return false;
-  const holders = storeIds(meta);
-  return stayingStores(cluster).every((store) => hostHasReplica(cluster, holders, store.meta.id));
+/** Returns whether there are stores without a replica of the region, but the rule bars them all. */
+export function isBarredFromRest(cluster: ScheduleCluster, region: Region): boolean {
+  const holders = storeIds(region);
+  const rest = stayingStores(cluster).filter(({ meta }) => !holders.includes(meta.id));
+  return rest.length > 0 && rest.every(({ meta }) => sharesHost(cluster, region, holders, meta.id));
 }
 
-/** Returns whether enough hosts stay without a store, or else each of its replicas can move within its host. */
-export function isReplaceable(cluster: ScheduleCluster, storeId: Id): boolean {
-  const others = stayingStores(cluster).filter(({ meta }) => meta.id !== storeId);
-  if (new Set(others.map(hostOfStore)).size >= cluster.config.maxReplicas) return true;
-  const near = others.map(({ meta }) => meta.id).filter((id) => hostHasReplica(cluster, [storeId], id));
-  let hasPlace = true;
-  cluster.basic.tree.scan(EMPTY_BYTES, EMPTY_BYTES, ({ meta }) => {
-    const holders = storeIds(meta);
-    hasPlace = !holders.includes(storeId) || near.some((id) => !holders.includes(id));
+/** Returns whether for each of its regions, enough hosts stay without a store or another store of its host is free. */
+export function isReplaceable(cluster: ScheduleCluster, { meta: store }: StoreInfo): boolean {
+  const { maxReplicas } = cluster.config;
+  const others = stayingStores(cluster).filter(({ meta }) => meta.id !== store.id);
+  let hasPlace: boolean | undefined;
+  cluster.basic.tree.scan(EMPTY_BYTES, EMPTY_BYTES, ({ meta: region }) => {
+    const holders = storeIds(region);
+    if (!holders.includes(store.id)) return true;
+    const free = others.map(({ meta }) => meta.id).filter((id) => !holders.includes(id));
+    hasPlace = countHosts(cluster, region, others) >= maxReplicas || sharesHost(cluster, region, free, store.id);
     return hasPlace;
   });
-  return hasPlace;
+  return hasPlace ?? (others.length >= maxReplicas || others.some(({ meta }) => groupOf(meta) === groupOf(store)));
 }

@@ -2,7 +2,7 @@
 import type { PeerInfo } from "../../format/region/index.js";
 import { distinctScore, type Id, type RegionInfo, type StoreInfo, storeIds, storePeer, voters } from "../core/index.js";
 import { breaksIsolation, type FilterContext } from "./filters.js";
-import { hostAdmitsMove, isOnEveryHost } from "./hosts.js";
+import { hostAdmitsMove, isBarredFromRest } from "./hosts.js";
 import { fitRegion, isPlaced, type ReplicaRule, ruleAllows, rulesFor } from "./placement.js";
 
 /** What the stores of some replicas must be like. */
@@ -39,7 +39,8 @@ export function constraintsBeside(
  */
 export function fitsConstraints(context: FilterContext, region: RegionInfo, from: StoreInfo, to: StoreInfo): boolean {
   if (storePeer(region.meta, to.meta.id) !== undefined) return false;
-  if (!hostAdmitsMove(context.cluster, storeIds(region.meta), from.meta.id, to.meta.id)) return false;
+  const move = { from: from.meta.id, to: to.meta.id };
+  if (!hostAdmitsMove(context.cluster, region.meta, storeIds(region.meta), move)) return false;
   const found = constraintsBeside(context, region, from.meta.id);
   if (found === undefined || !found.place.allows(to)) return false;
   const { place } = found;
@@ -77,9 +78,9 @@ export function isHeldAtOneVoter(context: FilterContext, region: RegionInfo): bo
 export function isReplicated(context: FilterContext, region: RegionInfo): boolean {
   const { cluster } = context;
   // With two learners, it waits for their votes.
-  if (isHeldAtOneVoter(context, region)) return region.meta.peers.length < 3 && isOnEveryHost(cluster, region);
+  if (isHeldAtOneVoter(context, region)) return region.meta.peers.length < 3 && isBarredFromRest(cluster, region.meta);
   const fit = fitRegion(context, region, rulesFor(cluster, region.meta));
   if (isPlaced(fit)) return true;
   const hasRoles = fit.orphans.length === 0 && fit.fits.every(({ misplaced }) => misplaced.length === 0);
-  return hasRoles && isOnEveryHost(cluster, region);
+  return hasRoles && isBarredFromRest(cluster, region.meta);
 }

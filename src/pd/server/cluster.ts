@@ -42,6 +42,7 @@ import {
 } from "../core/index.js";
 import {
   type Coordinator,
+  countHosts,
   isReplaceable,
   type OrderSink,
   type Placement,
@@ -117,8 +118,8 @@ export interface ClusterDeps {
   readonly meetHosts?: MeetHosts | undefined;
   /** Whether the only store of the cluster runs in this process. */
   readonly isAloneWithStore?: () => boolean;
-  /** Whether replicas count by host. It is asked once a second. Default: they count by store. */
-  readonly countsHosts?: (() => boolean) | undefined;
+  /** See `ScheduleCluster`. It is asked once a second. Default: false. */
+  readonly hasMachinePerHost?: (() => boolean) | undefined;
 }
 
 export type BootstrapOutcome =
@@ -218,8 +219,9 @@ export class RaftCluster {
     return this.scheduling.config;
   }
 
-  get countsHosts(): boolean {
-    return this.scheduling.countsHosts;
+  /** Returns how many replicas of the region these stores can hold, at one for each host. */
+  countHosts(region: Region, stores: readonly StoreInfo[]): number {
+    return countHosts(this.scheduling, region, stores);
   }
 
   get bootstrapped(): boolean {
@@ -324,7 +326,7 @@ export class RaftCluster {
     if (!this.bootstrapped) return;
     const nowMs = this.deps.clock.monotonicMs();
     const checksStores = nowMs >= this.nextStoreCheckMs;
-    if (checksStores) this.scheduling.countsHosts = this.deps.countsHosts?.() ?? false;
+    if (checksStores) this.scheduling.hasMachinePerHost = this.deps.hasMachinePerHost?.() ?? false;
     this.coordinator.tick();
     this.recovery.tick();
     if (!checksStores) return;
@@ -337,14 +339,15 @@ export class RaftCluster {
    * With `isCheck` it only answers.
    */
   async removeStore(id: number, removal: Removal & { readonly isCheck?: boolean } = {}): Promise<Refusal | undefined> {
-    const { isCheck = false, physicallyDestroyed = false, shrinks = false } = removal;
+    const { isCheck = false, physicallyDestroyed = false, shrinks = false, fellows = [] } = removal;
     const running = shrinks ? await this.registry.runningAmong(this.basic.getStores()) : undefined;
-    const isReplaced = this.countsHosts ? isReplaceable(this.scheduling, id) : undefined;
-    const next = removedStore(id, this.basic.getStores(), this.config.maxReplicas, removal, isReplaced);
+    const next = removedStore(id, this.basic.getStores(), this.config.maxReplicas, removal, (store) =>
+      isReplaceable(this.scheduling, store),
+    );
     if ("message" in next) return shrinks && next.kind === "tombstone" ? undefined : next;
     const { shrinking } = this.basic;
     const begins = running !== undefined && !shrinking.has(id);
-    const wrong = begins ? this.checkShrink(id, running) : undefined;
+    const wrong = begins ? this.checkShrink(id, running, fellows) : undefined;
     if (wrong !== undefined || isCheck) return wrong;
     const fields = { store_id: id, physically_destroyed: physicallyDestroyed };
     this.deps.logger.warn("store is being removed", { ...fields, ...(shrinks && { shrinks }) });
@@ -457,8 +460,8 @@ export class RaftCluster {
   }
 
   /** Returns why a store cannot leave without a replacement, or undefined. */
-  private checkShrink(id: number, running: ReadonlySet<number>): Refusal | undefined {
-    const problem = shrinkProblem(this.coordinator.operators.context, id, (at) => running.has(at));
+  private checkShrink(id: number, running: ReadonlySet<number>, fellows: readonly number[]): Refusal | undefined {
+    const problem = shrinkProblem(this.coordinator.operators.context, id, (at) => running.has(at), fellows);
     const cannot = `can not remove store ${id}`;
     if (problem !== undefined) return { kind: "conflict", message: `${cannot}: ${problem}` };
     if (this.knowsAllRegions()) return undefined;

@@ -9,6 +9,5 @@ export type {
   PdFacts,
   StoreFacts,
 } from "./facts.js";
-export { hostsOf } from "./facts.js";
 export { FINDING_KINDS, type Finding } from "./findings.js";
 export { type Verdict, verdictOf } from "./verdict.js";

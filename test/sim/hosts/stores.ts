@@ -16,7 +16,8 @@ const PAUSE_MAX_MS = 20_000;
 /** Throws if a law is broken. */
 export async function liveWithStores(seed: number): Promise<void> {
   const config = { mergeScheduleLimit: 8, splitMergeIntervalMs: 0 };
-  const cluster = await new HostsCluster({ seed: BigInt(seed), config }).found("a", 6);
+  const hasMachinePerHost = (): boolean => seed % 2 === 0;
+  const cluster = await new HostsCluster({ seed: BigInt(seed), config, hasMachinePerHost }).found("a", 6);
   const { prng } = cluster;
   const present = (): string[] => HOSTS.filter((host) => cluster.storesOn(host).length > 0);
   const acts = [

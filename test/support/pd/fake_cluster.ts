@@ -20,8 +20,6 @@ const STORE_HEARTBEAT_MS = 10_000;
 const REGION_HEARTBEAT_MS = 60_000;
 const ELECTION_MS = 10_000;
 const PEER_DOWN_MS = 600_000;
-/** By how much a steady load varies between reports. */
-const NOISE_PERCENT = 5;
 const START_MS = 1_700_000_000_000;
 
 interface FakeStore {
@@ -41,7 +39,7 @@ export interface FakeOptions {
   /** Called once for each store. By default each has a host of its own. */
   readonly addressOf?: (storeId: number) => string;
   /** As in a cluster of `rutile start`. */
-  readonly countsHosts?: () => boolean;
+  readonly hasMachinePerHost?: () => boolean;
 }
 
 /** Returns a kv in memory. */
@@ -72,6 +70,8 @@ export class PdFakeCluster {
   nowMs = 0;
   /** The least time that a peer needs to catch up. */
   copyMs = 500;
+  /** By how much a load varies between reports. */
+  noisePercent = 5;
   /** Called after each change of a region's peers, with the region as it was. */
   onChange: (region: FakeRegion, before: Region) => void = () => {};
   private readonly lossPercent: number;
@@ -108,7 +108,7 @@ export class PdFakeCluster {
           prng: new Prng(options.seed ^ 0x5eedn),
           probe: async (_address, storeId) => (this.isAlive(storeId) ? "same" : "gone"),
           onFatal: throwIt,
-          countsHosts: options.countsHosts,
+          hasMachinePerHost: options.hasMachinePerHost,
           sendOrder: (order) => this.takeOrder(order),
         },
       );
@@ -187,7 +187,10 @@ export class PdFakeCluster {
     store.nextHeartbeatMs = this.nowMs;
     for (const region of this.regions.values()) {
       const peer = region.peerOn(storeId);
-      if (peer !== undefined) this.catchUp(region, peer.id);
+      if (peer === undefined) continue;
+      this.catchUp(region, peer.id);
+      // Its leader reports that it lags.
+      this.nextReportMs.delete(region.meta.id);
     }
   }
 
@@ -325,7 +328,7 @@ export class PdFakeCluster {
     if (last?.term !== term) return { seconds: second, keysRead: 0n, keysWritten: 0n };
     const seconds = second - last.second;
     const keys = (rate: number): bigint => {
-      const percent = rate === 0 ? 0 : 100 - NOISE_PERCENT + this.prng.below(2 * NOISE_PERCENT + 1);
+      const percent = rate === 0 ? 0 : 100 - this.noisePercent + this.prng.below(2 * this.noisePercent + 1);
       return BigInt(Math.round((rate * seconds * percent) / 100));
     };
     return { seconds, keysRead: keys(load.read), keysWritten: keys(load.write) };

@@ -1,41 +1,43 @@
 /** Fake clusters of `rutile start`, whose hosts have several stores, with the law that no step may break. */
 import * as assert from "uvu/assert";
-import { PEER_ROLE, type Region } from "../../../src/format/region/index.js";
+import { GROUP_LABEL, PEER_ROLE, type Region } from "../../../src/format/region/index.js";
 import { isLearner, isLeaving, isRemoved } from "../../../src/pd/core/index.js";
 import { type FakeOptions, PdFakeCluster } from "./fake_cluster.js";
 
 const LIMIT_MS = 3_600_000;
 
+export interface HostsOptions extends FakeOptions {
+  /** Further stores are started with `rutile store`, and not by `--stores`: only their addresses tell their hosts. */
+  readonly isByHand?: boolean;
+}
+
 export class HostsCluster extends PdFakeCluster {
   /** The hosts of the stores, in the order in which they have joined. */
   private readonly hosts: string[];
-  private readonly version: { countsHosts: boolean };
+  private readonly isByHand: boolean;
+  /** The first store of each host. */
+  private readonly firsts = new Map<string, number>();
 
-  constructor(options: FakeOptions) {
-    const [hosts, version] = [[] as string[], { countsHosts: true }];
+  /** By default PD knows no hosts, as with an external etcd, unless the stores are started by hand. */
+  constructor({ isByHand = false, ...options }: HostsOptions) {
+    const hosts: string[] = [];
     super({
-      countsHosts: () => version.countsHosts,
+      hasMachinePerHost: () => isByHand,
       addressOf: (id) => `${hosts.at(-1)}:${id}`,
       ...options,
       config: { storeLimitAddPerMinute: 120, storeLimitRemovePerMinute: 120, avoidTwoVoters: true, ...options.config },
     });
-    [this.hosts, this.version] = [hosts, version];
+    [this.hosts, this.isByHand] = [hosts, isByHand];
     this.onChange = ({ meta }, before) => {
-      if (!version.countsHosts) return;
       const most = Math.max(1, this.votesOfOneHost(before));
       assert.ok(this.votesOfOneHost(meta) <= most, `a host gets a further vote in region ${meta.id}`);
     };
   }
 
-  /** Without it, PD places replicas as it does for `rutile pd` and `rutile store`. */
-  set countsHosts(isOn: boolean) {
-    this.version.countsHosts = isOn;
-  }
-
   /** Starts a store on the first of `hosts`, a letter for each store, with some regions. Then the others join. */
   async found(hosts: string, regions = 12): Promise<this> {
     this.hosts.push(hosts.charAt(0));
-    await this.bootstrap();
+    this.firsts.set(hosts.charAt(0), await this.bootstrap());
     await this.splitInto(regions, 90n);
     await this.add(hosts.slice(1));
     return this;
@@ -43,8 +45,10 @@ export class HostsCluster extends PdFakeCluster {
 
   async add(hosts: string): Promise<void> {
     for (const host of hosts) {
+      const isFirst = this.isByHand || this.storesOn(host).length === 0;
       this.hosts.push(host);
-      await this.join();
+      const id = await this.join(isFirst ? {} : { [GROUP_LABEL]: `${this.firsts.get(host)}` });
+      if (isFirst) this.firsts.set(host, id);
     }
   }
 

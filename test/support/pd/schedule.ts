@@ -70,7 +70,7 @@ export class ScheduleFixture implements ScheduleCluster {
     return this.now;
   }
 
-  get countsHosts(): boolean {
+  get hasMachinePerHost(): boolean {
     return false;
   }
 

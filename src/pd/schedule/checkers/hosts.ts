@@ -1,12 +1,11 @@
 /**
- * Host checker, for clusters whose replicas count by host: a replica moves between the stores of its host,
- * and a host keeps no learner beside another replica. It precedes the other checkers of replicas, which
- * would give such a learner a vote. PURE.
+ * Host checker: a replica moves between the stores of its host (../hosts.ts), and a host keeps no learner beside
+ * another replica. It precedes the other checkers of replicas, which would give such a learner a vote. PURE.
  */
 import type { PeerInfo } from "../../../format/region/index.js";
 import { isCaughtUp, learners, type RegionInfo } from "../../core/index.js";
 import { movePeerOperator, removePeerOperator } from "../create_operator.js";
-import { hostHasReplica } from "../hosts.js";
+import { sharesHost } from "../hosts.js";
 import type { Operator } from "../operator.js";
 import { checkStore } from "../steps.js";
 import { type CheckContext, reported } from "./context.js";
@@ -17,7 +16,6 @@ const NAME = "host_checker";
 
 /** Returns the operator that the region needs within one of its hosts, if any. */
 export function checkHosts(context: CheckContext, region: RegionInfo): Operator | undefined {
-  if (!context.cluster.countsHosts) return undefined;
   return removeSurplus(context, region) ?? replaceLost(context, region);
 }
 
@@ -26,7 +24,7 @@ function removeSurplus(context: CheckContext, region: RegionInfo): Operator | un
   const { cluster } = context;
   const surplus = learners(region.meta).filter((peer) => {
     const others = region.meta.peers.filter((other) => other !== peer).map(({ storeId }) => storeId);
-    return hostHasReplica(cluster, others, peer.storeId);
+    return sharesHost(cluster, region.meta, others, peer.storeId);
   });
   const isIll = ({ id, storeId }: PeerInfo): boolean =>
     !isCaughtUp(region, id) || checkStore(cluster, storeId) !== undefined;

@@ -19,7 +19,7 @@ import {
   regionTarget,
   regionTargetLasting,
 } from "../filters.js";
-import { hostHasReplica } from "../hosts.js";
+import { sharesHost } from "../hosts.js";
 import { constraintsBeside, type ReplicaConstraints } from "../replica_constraints.js";
 import { checkHeard } from "../steps.js";
 
@@ -70,12 +70,12 @@ export function storeToAdd(
 ): Choice {
   const holders = storeIds(region.meta);
   return chooseStore(context, region, others, place, (id) => {
-    if (hostHasReplica(context.cluster, holders, id)) return "same-host";
+    if (sharesHost(context.cluster, region.meta, holders, id)) return "same-host";
     return isAlive(id) ? undefined : "disconnected";
   });
 }
 
-/** Returns another store of its host for the replica on `from`. There is none unless replicas count by host. */
+/** Returns another store of its host for the replica on `from`. */
 export function storeOnSameHost(
   context: FilterContext,
   region: RegionInfo,
@@ -86,7 +86,7 @@ export function storeOnSameHost(
   if (place === undefined) return { storeId: undefined, reason: "no rule wants the replica", isPassing: false };
   // The replica stays as far from the others as it is.
   return chooseStore(context, region, [], place, (id) => {
-    if (!hostHasReplica(context.cluster, [from], id)) return "rule";
+    if (!sharesHost(context.cluster, region.meta, [from], id)) return "rule";
     return isAlive(id) ? undefined : "disconnected";
   });
 }

@@ -104,7 +104,7 @@ function choosePeers(context: FilterContext, region: RegionInfo, group: Group): 
     const taken = [...holders.values()];
     const free = usable
       .filter((store) => !taken.includes(store.meta.id) && found.place.allows(store))
-      .filter(({ meta }) => hostAdmitsMove(context.cluster, taken, peer.storeId, meta.id));
+      .filter(({ meta }) => hostAdmitsMove(context.cluster, region.meta, taken, { from: peer.storeId, to: meta.id }));
     holders.set(peer.id, chooseStore(context, peer, { place: found.place, others, free }, group));
   }
   return [...holders.values()];

@@ -10,7 +10,6 @@ import {
   type EtcdFacts,
   type Facts,
   FINDING_KINDS,
-  hostsOf,
   type PdFacts,
   type StoreFacts,
   type Verdict,
@@ -110,10 +109,14 @@ export class Inspector {
       deps.hosts?.facts(patience),
     ]);
     const stores = surveyed.flatMap((each) => this.storeFacts(each) ?? []);
-    const running = stores.filter((it) => !it.isDown && !it.isLeaving);
-    const staying = new Map(running.map(({ id }) => [id, surveyed.find(({ store }) => store.id === id)]));
+    const staying = new Map(
+      stores
+        .filter((it) => !it.isDown && !it.isLeaving)
+        .map(({ id }) => [id, surveyed.find(({ store }) => store.id === id)]),
+    );
     const [regions, replicasMax] = [allRegions(cluster), cluster.config.maxReplicas];
-    const possible = cluster.countsHosts ? Math.min(replicasMax, hostsOf(running).size) : replicasMax;
+    const holders = cluster.basic.getStores().filter(({ meta }) => staying.has(meta.id));
+    const possible = regions.reduce((most, { meta }) => Math.min(most, cluster.countHosts(meta, holders)), replicasMax);
     const verdict = verdictOf({
       nowMs: deps.clock.nowMs(),
       stores,

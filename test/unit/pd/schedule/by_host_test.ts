@@ -2,7 +2,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MINUTE_MS } from "../../../../src/base/index.js";
-import { addPeerOperator } from "../../../../src/pd/schedule/index.js";
+import { type StoreInfo, voters } from "../../../../src/pd/core/index.js";
+import { addPeerOperator, NO_PLACEMENT } from "../../../../src/pd/schedule/index.js";
+import { zoneRule } from "../../../support/pd/fake_growth.js";
 import { HostsCluster } from "../../../support/pd/fake_hosts.js";
 import { seedOf } from "../../../support/seeds.js";
 
@@ -74,9 +76,7 @@ test("a learner beside another replica of its host is removed, and gets no vote"
 test("scatter keeps a region's replicas on different hosts, also where labels tell stores apart", async () => {
   const cluster = await resting("aaabc", "ABC");
   for (const id of cluster.stores.keys()) {
-    const store = cluster.pd.basic.getStore(id);
-    assert.ok(store);
-    cluster.pd.basic.putStore({ ...store, meta: { ...store.meta, labels: [{ key: "disk", value: `${id}` }] } });
+    await cluster.pd.setStoreLabels(id, [{ key: "disk", value: `${id}` }], false);
   }
   await cluster.pd.changeConfig({ "location-labels": "disk" });
   for (const id of cluster.regions.keys()) {
@@ -87,20 +87,87 @@ test("scatter keeps a region's replicas on different hosts, also where labels te
   assert.is(await cluster.rest(), "ABC");
 });
 
-test("voters that already share a host stay, can change stores, and move apart when hosts come", async () => {
-  const cluster = new HostsCluster({ seed });
-  cluster.countsHosts = false;
-  await (await cluster.found("aaa")).rest();
-  cluster.countsHosts = true;
-  assert.is(await cluster.rest(), "AAA");
-  const first = cluster.storesOn("a").slice(0, 1);
-  assert.ok(await cluster.pd.removeStore(first[0] as number));
-  await cluster.add("a");
-  await cluster.remove(first, false);
+test("stores that were started by hand join the host at their address, so no second host becomes vital", async () => {
+  const cluster = await new HostsCluster({ seed, isByHand: true }).found("aa");
+  assert.is(await cluster.rest(), "A");
   await cluster.add("bb");
-  assert.is(await cluster.rest(), "AAB");
+  assert.is(await cluster.rest(), "Ab");
+  await cluster.remove(cluster.storesOn("b").slice(0, 1), false);
+  assert.is(await cluster.rest(), "Ab");
   await cluster.add("c");
   assert.is(await cluster.rest(), "ABC");
+});
+
+for (const [hosts, shape] of [
+  ["aaa", "AAA"],
+  ["aab", "AAB"],
+] as const) {
+  test(`an upgraded cluster on ${hosts} keeps three voters when disks are replaced, and spreads later`, async () => {
+    let isUpgraded = false;
+    const cluster = new HostsCluster({ seed, isByHand: true, hasMachinePerHost: () => isUpgraded });
+    cluster.onChange = () => {};
+    await (await cluster.found(hosts, 3)).rest();
+    isUpgraded = true;
+    for (const id of cluster.storesOn()) {
+      await cluster.remove([id], true);
+      await cluster.add(cluster.hostOf(id));
+      assert.is(await cluster.rest(), shape);
+    }
+    await cluster.add("bc");
+    assert.is(await cluster.rest(), "ABC");
+  });
+}
+
+test("a region that is larger than the gap between two stores stays where it is", async () => {
+  const cluster = await new HostsCluster({ seed }).found("a", 7);
+  for (const [at, region] of [...cluster.regions.values()].entries()) region.sizeMiB = at === 0 ? 260n : 10n;
+  await cluster.add("aa");
+  assert.is(await cluster.rest(), "A");
+});
+
+test("the stores of a host stay together while only the first has reported a new address", async () => {
+  const cluster = await new HostsCluster({ seed, hasMachinePerHost: () => true }).found("aa", 2);
+  const first = cluster.pd.basic.getStores()[0] as StoreInfo;
+  cluster.pd.basic.putStore({ ...first, meta: { ...first.meta, address: "moved:1" } });
+  assert.is(await cluster.rest(), "A");
+});
+
+test("a store that a rebuilt PD knows only by its id gets no replica", async () => {
+  const cluster = await new HostsCluster({ seed }).found("aa", 2);
+  const second = cluster.pd.basic.getStores()[1] as StoreInfo;
+  cluster.pd.basic.putStore({ ...second, meta: { ...second.meta, address: "", labels: [] } });
+  assert.is(await cluster.rest(), "A");
+});
+
+test("location labels tell machines apart that have one name", async () => {
+  const cluster = new HostsCluster({ seed, isByHand: true, config: { locationLabels: ["zone"] } });
+  cluster.onChange = () => {};
+  await cluster.found("aaa", 3);
+  for (const id of cluster.storesOn()) await cluster.pd.setStoreLabels(id, [{ key: "zone", value: `z${id}` }], false);
+  assert.is(await cluster.rest(), "AAA");
+});
+
+test("placement rules may ask for any store, also for two of a host", async () => {
+  const cluster = await resting("aabbcc", "ABC");
+  cluster.onChange = () => {};
+  const seconds = [..."abc"].map((host) => cluster.storesOn(host)[1] as number);
+  for (const id of cluster.storesOn())
+    await cluster.pd.setStoreLabels(id, [{ key: "zone", value: seconds.includes(id) ? "fast" : "slow" }], false);
+  const rules = [zoneRule("voters", "voter", 3, "fast"), zoneRule("reader", "learner", 1, "slow")];
+  cluster.pd.obey({ ...NO_PLACEMENT, rulesOf: () => rules });
+  await cluster.rest();
+  for (const { meta } of cluster.regions.values())
+    assert.equal([voters(meta).filter(({ storeId }) => seconds.includes(storeId)).length, meta.peers.length], [3, 4]);
+});
+
+test("stores that leave together are refused together, although each alone could go", async () => {
+  const cluster = await resting("aab", "Ab");
+  cluster.kill(cluster.storesOn("b")[0] as number);
+  const fellows = cluster.storesOn("a");
+  for (const id of fellows) {
+    assert.is(await cluster.pd.removeStore(id, { shrinks: true, isCheck: true }), undefined);
+    assert.match((await cluster.pd.removeStore(id, { shrinks: true, fellows }))?.message ?? "", "only up-to-date copy");
+  }
 });
 
 test.run();
