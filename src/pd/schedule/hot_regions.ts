@@ -20,6 +20,8 @@ const STALE_MS = 3 * 60_000;
 const WHOLE_SECONDS = 60;
 /** Reports about less time come because something changed, and say little about how long it is hot. */
 const COUNTED_SECONDS = 10;
+/** Moves go by the mean load of about so long, because the load of a single minute is mostly chance. */
+const WEIGHED_SECONDS = 600;
 /** Regions remembered for each flow; more are not hot. */
 const REGIONS_MAX = 10_000;
 
@@ -28,6 +30,10 @@ export interface HotRegion {
   /** Per second. */
   readonly bytes: number;
   readonly keys: number;
+  /** Its mean load, in multiples of what makes a region hot, so that reads and writes can be added. */
+  readonly weight: number;
+  /** The time that this mean covers. It begins anew with a split or a merge. */
+  readonly weighedSeconds: number;
   /** In how many reports in a row it was hot. */
   readonly degree: number;
   readonly atMs: number;
@@ -35,9 +41,9 @@ export interface HotRegion {
   readonly ledSinceMs: number;
 }
 
-/** Returns a load in multiples of what makes a region hot, so that reads and writes can be added. */
-export function weightOf(flow: Flow, { bytes, keys }: HotRegion): number {
-  return bytes / THRESHOLDS[flow].bytes + keys / THRESHOLDS[flow].keys;
+/** Returns a moving mean in which `now` has this share. */
+function towards(before: number | undefined, now: number, share: number): number {
+  return before === undefined ? now : before + (now - before) * Math.min(1, share);
 }
 
 export class HotRegions {
@@ -77,9 +83,8 @@ export class HotRegions {
       this.hot[flow].set(id, { ...known, region, atMs, ledSinceMs: atMs });
       return;
     }
-    const share = Math.min(1, seconds / WHOLE_SECONDS);
-    const mean = (now: number, before = now): number => before + (now - before) * share;
-    const [bytes, keys] = [mean(rates[0], known?.bytes), mean(rates[1], known?.keys)];
+    const share = seconds / WHOLE_SECONDS;
+    const [bytes, keys] = [towards(known?.bytes, rates[0], share), towards(known?.keys, rates[1], share)];
     const least = THRESHOLDS[flow];
     this.hot[flow].delete(id);
     const isFull = known === undefined && this.hot[flow].size >= REGIONS_MAX;
@@ -88,6 +93,13 @@ export class HotRegions {
     const ledSinceMs = known?.ledSinceMs ?? atMs;
     const isCounted = known === undefined || seconds >= COUNTED_SECONDS;
     const degree = (known?.degree ?? 0) + (isCounted ? 1 : 0);
-    this.hot[flow].set(id, { region, bytes, keys, degree, atMs, ledSinceMs });
+    const earlier = known?.region.meta.version === region.meta.version ? known.weighedSeconds : 0;
+    const weighedSeconds = Math.min(WEIGHED_SECONDS, earlier + seconds);
+    const weight = towards(
+      known?.weight,
+      rates[0] / least.bytes + rates[1] / least.keys,
+      seconds / Math.max(WHOLE_SECONDS, weighedSeconds),
+    );
+    this.hot[flow].set(id, { region, bytes, keys, weight, weighedSeconds, degree, atMs, ledSinceMs });
   }
 }

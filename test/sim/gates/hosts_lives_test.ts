@@ -17,8 +17,8 @@ import { liveWithStores } from "../hosts/stores.js";
 import { testFinding } from "../plant.js";
 
 const LIVES = 60;
-/** One for each layout. */
-const GROWTHS = 5;
+/** One for each layout, and for each kind of sizes and loads. */
+const GROWTHS = 7;
 /** For each bug, the seed from which the search for it begins. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "a recovery does not ask the lost hosts": 5,
@@ -57,8 +57,10 @@ test("new stores take their share of size and load with few copies, and all come
     const growth = await grow(seed);
     const text = JSON.stringify(growth);
     assert.ok(growth.isAtRest, text);
-    assert.ok(growth.copies >= 0.8 * growth.needed && growth.copies <= 1.3 * growth.needed, text);
-    assert.ok(growth.busiest <= 1.4, text);
+    // A load that drifts is worth further copies, and the balance lags behind it.
+    const [copiedMax, busiestMax] = growth.conditions.drift === 0 ? [1.3, 1.4] : [2, 2];
+    assert.ok(growth.copied >= 0.7 && growth.copied <= copiedMax && growth.busiest <= busiestMax, text);
+    assert.ok(growth.conditions.drift > 0 || growth.leaderMoves <= growth.regions / 2, text);
   }
 });
 

@@ -76,8 +76,12 @@ function scoreOf(
   return regionScore(stats, balanceSizeMiB, delta, config.lowSpaceRatio, region);
 }
 
-/** Returns whether the target still has less than the source after all that is under way. */
-function shouldMove(round: RegionRound, source: StoreInfo, target: StoreInfo): boolean {
+/**
+ * Returns whether the target still has less than the source after all that is under way, and after `movedMiB` more.
+ * Then each move brings the two closer, so moves come to an end. Source: pd getTolerantResource.
+ */
+function shouldMove(whole: RegionRound, source: StoreInfo, target: StoreInfo, movedMiB = 0): boolean {
+  const round = { ...whole, toleranceMiB: Math.max(whole.toleranceMiB, movedMiB) };
   const isFuller = (from: StoreInfo, to: StoreInfo): boolean =>
     scoreOf(round, from, from.stats, -1) > scoreOf(round, to, to.stats, 1);
   if (!looksAlike(source, target, LIKE_SHARE)) return isFuller(source, target);
@@ -115,13 +119,15 @@ function byFit(
 }
 
 function moveOff(
-  context: ScheduleContext,
+  round: RegionRound,
   loads: HotLoads,
   source: StoreInfo,
   region: RegionInfo,
   targets: readonly StoreInfo[],
 ): Operator | undefined {
+  const { context } = round;
   for (const target of targets) {
+    if (!shouldMove(round, source, target, balanceSize(region))) continue;
     if (!fitsConstraints(context, region, source, target)) continue;
     if (!loads.admits(region, source.meta.id, target.meta.id)) continue;
     const built = loads.move(region, source.meta.id, target.meta.id, { desc: "balance-region", kind: "region" });
@@ -160,7 +166,7 @@ export const BALANCE_REGION: Scheduler = {
         const sample = cluster.basic.sampleRegions(source.meta.id, role, cluster.prng, SAMPLE_REGIONS);
         for (const region of byFit(round, loads, sample, source, lightest)) {
           if (!mayMove(context, region, role)) continue;
-          const operator = moveOff(context, loads, source, region, lighter);
+          const operator = moveOff(round, loads, source, region, lighter);
           if (operator === undefined) continue;
           metrics.scheduler(NAME, "new-operator");
           return [operator];

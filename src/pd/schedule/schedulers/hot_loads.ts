@@ -5,7 +5,7 @@
 import { type Id, isLeaving, type RegionInfo, storeIds } from "../../core/index.js";
 import type { Built } from "../builder.js";
 import { movePeerOperator, type OperatorInfo } from "../create_operator.js";
-import { type Flow, type HotRegion, weightOf } from "../hot_regions.js";
+import type { Flow, HotRegion } from "../hot_regions.js";
 import type { ScheduleContext } from "./scheduler.js";
 
 export type Duty = "leader" | "peer";
@@ -121,7 +121,7 @@ export class HotLoads {
     const region = this.context.cluster.basic.getRegion(hot.region.meta.id);
     if (region === undefined) return;
     const known = this.regions.get(region.meta.id);
-    const [own, before] = [weightOf(flow, hot), known?.weight ?? { leader: 0, peer: 0 }];
+    const [own, before] = [hot.weight, known?.weight ?? { leader: 0, peer: 0 }];
     const weight = { leader: before.leader + own, peer: before.peer + (flow === "write" ? own : 0) };
     const main = known !== undefined && before.leader >= own ? known : { flow, hot };
     this.regions.set(region.meta.id, { ...main, region, weight, stores: storesAfter(this.context, region) });

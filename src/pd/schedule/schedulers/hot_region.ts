@@ -1,11 +1,11 @@
 /**
  * balance-hot-region: spreads the load of regions that are read or written much. It moves leaders, which costs
- * little. It copies a replica only off a store that is overloaded, when no leader can move instead. A move is
- * made only if the busy store clearly gets less to do and no store as much as it had. PURE.
+ * little. It copies a replica only off a store that is overloaded, when no leader can move instead, and only once
+ * for a region. A move is made only if the busy store clearly gets less to do and no store as much as it had. PURE.
  * Source: pd schedulers/hot_region.go, which ranks moves by more dimensions.
  */
 import type { JsonObject } from "../../../base/index.js";
-import type { Id, StoreInfo } from "../../core/index.js";
+import { type Id, isLeaving, type StoreInfo } from "../../core/index.js";
 import type { Built } from "../builder.js";
 import { transferLeaderOperator } from "../create_operator.js";
 import { regionSource, regionTarget } from "../filters.js";
@@ -31,6 +31,11 @@ export class BalanceHotRegion implements Scheduler {
   /** How far above the mean a store is busy. */
   private tolerance = 1.05;
   private forbidden: Flow | "none" = "none";
+  /**
+   * The regions that were copied for their load since the cluster has had these stores. Loads never stop changing,
+   * so no margin could bring copying to an end; this does.
+   */
+  private copied = { stores: "", regions: new Set<Id>() };
 
   settings(): JsonObject {
     return {
@@ -57,6 +62,7 @@ export class BalanceHotRegion implements Scheduler {
 
   schedule(context: ScheduleContext): Operator[] {
     context.metrics.scheduler(NAME, "schedule");
+    this.forgetCopies(context);
     const flows = FLOWS.filter((flow) => flow !== this.forbidden);
     const loads = new HotLoads(context, flows);
     const operator =
@@ -65,6 +71,15 @@ export class BalanceHotRegion implements Scheduler {
       this.movePeer(context, loads, "peer");
     context.metrics.scheduler(NAME, operator === undefined ? "skip" : "new-operator");
     return operator === undefined ? [] : [operator];
+  }
+
+  private forgetCopies({ cluster: { basic } }: ScheduleContext): void {
+    const stores = basic
+      .getStores()
+      .flatMap(({ meta }) => (isLeaving(meta) ? [] : meta.id))
+      .join();
+    if (stores !== this.copied.stores) this.copied = { stores, regions: new Set() };
+    for (const id of this.copied.regions) if (basic.getRegion(id) === undefined) this.copied.regions.delete(id);
   }
 
   /** Gives a hot region of a busy leader to the follower with least to do. */
@@ -87,8 +102,9 @@ export class BalanceHotRegion implements Scheduler {
     const targets = basic.getStores().flatMap((store) => (regionTarget(context, store) ? [] : [store.meta.id]));
     const sources = loads.above(duty, this.tolerance).filter((id) => loads.isOverloaded(id, duty));
     const storeOf = (id: Id): StoreInfo => basic.getStore(id) as StoreInfo;
-    return firstMove(context, loads, duty, sources, (load, from) => {
+    const operator = firstMove(context, loads, duty, sources, (load, from) => {
       const { flow, region } = load;
+      if (this.copied.regions.has(region.meta.id)) return undefined;
       if (regionSource(context, storeOf(from)) !== undefined || !isReplicated(context, region)) return undefined;
       const to = this.better(loads, duty, load, from, targets).find(
         (id) => loads.admits(region, from, id) && fitsConstraints(context, region, storeOf(from), storeOf(id)),
@@ -96,6 +112,8 @@ export class BalanceHotRegion implements Scheduler {
       if (to === undefined) return undefined;
       return loads.move(region, from, to, { desc: `move-hot-${flow}-${duty}`, kind: "hot-region" });
     });
+    if (operator !== undefined) this.copied.regions.add(operator.regionId);
+    return operator;
   }
 
   /** Returns the stores that would have clearly less to do than `from` has now, the idlest first. */

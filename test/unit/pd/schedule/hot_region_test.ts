@@ -53,7 +53,7 @@ test("a region keeps its heat when a new leader reports no load, and then follow
   const nowMs = 2.5 * MINUTE_MS;
   hot.observe(region, 3600, nowMs);
   assert.equal(hot.list("read", nowMs), [
-    { region, bytes: 100 * KIB, keys: 0, degree: 3, atMs: nowMs, ledSinceMs: nowMs },
+    { region, bytes: 100 * KIB, keys: 0, weight: 12.5, weighedSeconds: 180, degree: 3, atMs: nowMs, ledSinceMs: nowMs },
   ]);
   hot.observe(region, 60, nowMs + MINUTE_MS);
   assert.equal(hot.list("read", nowMs + MINUTE_MS), []);
@@ -67,6 +67,7 @@ class HotCluster {
   });
   readonly peers = new Map<number, { ids: number[]; leader: number }>();
   moves = 0;
+  copies = 0;
 
   constructor(
     private readonly flow: "read" | "write",
@@ -118,6 +119,7 @@ class HotCluster {
         if (step.kind === "remove_peer") held.ids.splice(held.ids.indexOf(Number(step.storeId)), 1);
       }
       this.moves++;
+      if (operator.desc.startsWith("move-hot")) this.copies++;
       this.fixture.operators.cancel(operator.regionId, "done");
       this.report(id);
     }
@@ -146,6 +148,29 @@ test("writes spread over the stores that apply them", () => {
   const held = cluster.load("peer");
   assert.ok(Math.max(...held) <= 800, `${held} around 600`);
   assert.ok(Math.max(...cluster.load("leader")) <= 400, `${cluster.load("leader")} around 200`);
+});
+
+test("a load that wanders for ever has each region copied once at most", () => {
+  const loads = Array<number>(12).fill(0);
+  const cluster = new HotCluster("write", loads);
+  for (let round = 0; round < 20; round++) {
+    // The load goes wherever a store can be overloaded.
+    for (const [id, { ids }] of cluster.peers) loads[id - 1] = ids.includes(1 + (round % 6)) ? 100 : 0;
+    cluster.run(10);
+  }
+  assert.ok(cluster.copies > 0 && cluster.copies <= 12, `${cluster.copies} copies`);
+});
+
+test("moves go by the mean load of ten minutes, which a split begins anew", () => {
+  const region = new ScheduleFixture().stores(3).region(1, { peers: "1 2 3" });
+  const hot = new HotRegions();
+  const weightAfter = (reporting: RegionInfo, kibPerSecond: number): number | undefined => {
+    hot.observe(loaded(reporting, "write", kibPerSecond), 60, 0);
+    return hot.list("write", 0)[0]?.weight;
+  };
+  for (let minute = 0; minute < 20; minute++) weightAfter(region, 100);
+  assert.is(weightAfter(region, 200), 110);
+  assert.is(weightAfter({ ...region, meta: { ...region.meta, version: region.meta.version + 1 } }, 50), 50);
 });
 
 test("one region that makes most of the load stays where it is", () => {
