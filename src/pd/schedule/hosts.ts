@@ -1,7 +1,7 @@
 /** A host that has a replica of a region gets no further one, because both would fail together. PURE. */
 import { EMPTY_BYTES } from "../../base/index.js";
-import { groupOf, type Region } from "../../format/region/index.js";
-import { hostOfStore, type Id, isLeaving, type StoreInfo, storeIds, voters } from "../core/index.js";
+import { groupOf, PEER_ROLE, type Region } from "../../format/region/index.js";
+import { hostOfStore, type Id, isLeaving, type StoreInfo, storeIds, storePeer, voters } from "../core/index.js";
 import type { ScheduleCluster } from "./cluster.js";
 
 type HostOf = (store: StoreInfo) => string | Id;
@@ -64,9 +64,10 @@ export function isReplaceable(cluster: ScheduleCluster, { meta: store }: StoreIn
   const others = stayingStores(cluster).filter(({ meta }) => meta.id !== store.id);
   let hasPlace: boolean | undefined;
   cluster.basic.tree.scan(EMPTY_BYTES, EMPTY_BYTES, ({ meta: region }) => {
-    const holders = storeIds(region);
-    if (!holders.includes(store.id)) return true;
-    const free = others.map(({ meta }) => meta.id).filter((id) => !holders.includes(id));
+    if (!storeIds(region).includes(store.id)) return true;
+    // A replica that is moving within its host is on two stores for a while, but at most one of them is a plain voter.
+    const votes = (id: Id): boolean => storePeer(region, id)?.role === PEER_ROLE.voter;
+    const free = others.map(({ meta }) => meta.id).filter((id) => !(votes(id) && votes(store.id)));
     hasPlace = countHosts(cluster, region, others) >= maxReplicas || sharesHost(cluster, region, free, store.id);
     return hasPlace;
   });

@@ -44,9 +44,20 @@ const ask = (address: string | null | undefined, path: string): Promise<HttpAnsw
   askHttp(`${address}`, path, {}, tls);
 const pidOf = (name: string): Promise<number> => eventually(name, () => storePidOf(host.child.pid, name));
 const isReady = () => eventually("the host is ready", async () => (await ask(ready.status, "/ready")).ok);
-const ctl = async (...words: string[]): Promise<string> =>
-  (await runRutile(["ctl", "--pd", `${ready.pd}`, "--secret-file", secretFile, ...words])).stdout;
 const served = (): string => `rutile://${secret}@${ready.pd}`;
+
+async function ctl(...words: string[]): Promise<string> {
+  const { code, stderr, stdout } = await runRutile([
+    "ctl",
+    "--pd",
+    `${ready.pd}`,
+    "--secret-file",
+    secretFile,
+    ...words,
+  ]);
+  assert.is(code, 0, stderr);
+  return stdout;
+}
 
 async function putAll(place: string, value: string): Promise<void> {
   await using db = await open(place);

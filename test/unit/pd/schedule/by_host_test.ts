@@ -139,6 +139,15 @@ test("a store that a rebuilt PD knows only by its id gets no replica", async () 
   assert.is(await cluster.rest(), "A");
 });
 
+test("either store may leave at each step of a move between them", async () => {
+  const cluster = await new HostsCluster({ seed }).found("aa", 4);
+  for (let step = 0; step < 600; step++) {
+    await cluster.run(100);
+    for (const id of cluster.storesOn()) assert.is(await cluster.pd.removeStore(id, { isCheck: true }), undefined);
+  }
+  assert.ok(Math.min(...cluster.peerCounts().values()) > 0, "a replica has moved");
+});
+
 test("location labels tell machines apart that have one name", async () => {
   const cluster = new HostsCluster({ seed, isByHand: true, config: { locationLabels: ["zone"] } });
   cluster.onChange = () => {};
