@@ -1,10 +1,11 @@
 /** The ports of a host on a real machine. */
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { fallbackTo } from "../../base/index.js";
-import { sleep } from "../../base/timers/index.js";
-import { type ClientTls, connects } from "../../rpc/tls/index.js";
+import { sleep, withDeadline } from "../../base/timers/index.js";
+import { type ClientTls, socketAddress } from "../../rpc/tls/index.js";
 import { writeClusterNote } from "../index.js";
 import { readDatabase, readMembers } from "./etcd/database.js";
 import { EtcdLauncher } from "./etcd/launcher.js";
@@ -30,6 +31,17 @@ function diskOf(dir: string): HostDisk {
   };
 }
 
+function connects(address: string, signal: AbortSignal): Promise<boolean> {
+  return new Promise<boolean>((resolve) => {
+    const socket = connect({ ...socketAddress(address), signal });
+    socket.on("error", () => resolve(false));
+    socket.on("connect", () => {
+      socket.destroy();
+      resolve(true);
+    });
+  });
+}
+
 function networkOf(tls: ClientTls | undefined): HostNetwork {
   const meetings = new Meetings(tls);
   return {
@@ -38,7 +50,7 @@ function networkOf(tls: ClientTls | undefined): HostNetwork {
     close: () => meetings.close(),
     reaches: (role, address, timeoutMs) =>
       (role === "store"
-        ? connects(address, timeoutMs)
+        ? withDeadline(timeoutMs, (signal) => connects(address, signal))
         : askPeer(address, tls, timeoutMs).then((answer) => answer !== undefined)
       ).catch(fallbackTo(false)),
   };

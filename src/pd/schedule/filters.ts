@@ -33,7 +33,6 @@ export type Refusal =
   | "pause-leader-transfer"
   | "reject-leader"
   | "rule"
-  | "same-host"
   | "isolation";
 
 /** What filters need. */
@@ -105,8 +104,7 @@ export function regionTargetLasting({ cluster }: FilterContext, store: StoreInfo
 export function scatterTarget(context: FilterContext, store: StoreInfo): Refusal | undefined {
   const lasting = regionTargetLasting(context, store);
   if (lasting !== undefined) return lasting;
-  // A rebuilt PD knows a store by its id alone until that registers, so it may be on any host.
-  if (store.meta.address === "" || isDisconnected(store, context.cluster.nowMs())) return "disconnected";
+  if (isDisconnected(store, context.cluster.nowMs())) return "disconnected";
   return store.stats?.isBusy ? "busy" : undefined;
 }
 

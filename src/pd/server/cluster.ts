@@ -42,8 +42,6 @@ import {
 } from "../core/index.js";
 import {
   type Coordinator,
-  countHosts,
-  isReplaceable,
   type OrderSink,
   type Placement,
   type ScheduleConfig,
@@ -118,8 +116,6 @@ export interface ClusterDeps {
   readonly meetHosts?: MeetHosts | undefined;
   /** Whether the only store of the cluster runs in this process. */
   readonly isAloneWithStore?: () => boolean;
-  /** See `ScheduleCluster`. It is asked once a second. Default: false. */
-  readonly hasMachinePerHost?: (() => boolean) | undefined;
 }
 
 export type BootstrapOutcome =
@@ -217,11 +213,6 @@ export class RaftCluster {
   /** The configuration in effect. */
   get config(): ScheduleConfig {
     return this.scheduling.config;
-  }
-
-  /** Returns how many replicas of the region these stores can hold, at one for each host. */
-  countHosts(region: Region, stores: readonly StoreInfo[]): number {
-    return countHosts(this.scheduling, region, stores);
   }
 
   get bootstrapped(): boolean {
@@ -324,12 +315,10 @@ export class RaftCluster {
       this.save([ended]).catch(rethrowAssertion);
     }
     if (!this.bootstrapped) return;
-    const nowMs = this.deps.clock.monotonicMs();
-    const checksStores = nowMs >= this.nextStoreCheckMs;
-    if (checksStores) this.scheduling.hasMachinePerHost = this.deps.hasMachinePerHost?.() ?? false;
     this.coordinator.tick();
     this.recovery.tick();
-    if (!checksStores) return;
+    const nowMs = this.deps.clock.monotonicMs();
+    if (nowMs < this.nextStoreCheckMs) return;
     this.nextStoreCheckMs = nowMs + CHECK_STORES_MS;
     this.buryEmptyStores();
   }
@@ -339,15 +328,13 @@ export class RaftCluster {
    * With `isCheck` it only answers.
    */
   async removeStore(id: number, removal: Removal & { readonly isCheck?: boolean } = {}): Promise<Refusal | undefined> {
-    const { isCheck = false, physicallyDestroyed = false, shrinks = false, fellows = [] } = removal;
+    const { isCheck = false, physicallyDestroyed = false, shrinks = false } = removal;
     const running = shrinks ? await this.registry.runningAmong(this.basic.getStores()) : undefined;
-    const next = removedStore(id, this.basic.getStores(), this.config.maxReplicas, removal, (store) =>
-      isReplaceable(this.scheduling, store),
-    );
+    const next = removedStore(id, this.basic.getStores(), this.config.maxReplicas, removal);
     if ("message" in next) return shrinks && next.kind === "tombstone" ? undefined : next;
     const { shrinking } = this.basic;
     const begins = running !== undefined && !shrinking.has(id);
-    const wrong = begins ? this.checkShrink(id, running, fellows) : undefined;
+    const wrong = begins ? this.checkShrink(id, running) : undefined;
     if (wrong !== undefined || isCheck) return wrong;
     const fields = { store_id: id, physically_destroyed: physicallyDestroyed };
     this.deps.logger.warn("store is being removed", { ...fields, ...(shrinks && { shrinks }) });
@@ -460,8 +447,8 @@ export class RaftCluster {
   }
 
   /** Returns why a store cannot leave without a replacement, or undefined. */
-  private checkShrink(id: number, running: ReadonlySet<number>, fellows: readonly number[]): Refusal | undefined {
-    const problem = shrinkProblem(this.coordinator.operators.context, id, (at) => running.has(at), fellows);
+  private checkShrink(id: number, running: ReadonlySet<number>): Refusal | undefined {
+    const problem = shrinkProblem(this.coordinator.operators.context, id, (at) => running.has(at));
     const cannot = `can not remove store ${id}`;
     if (problem !== undefined) return { kind: "conflict", message: `${cannot}: ${problem}` };
     if (this.knowsAllRegions()) return undefined;

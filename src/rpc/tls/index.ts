@@ -3,7 +3,6 @@ export {
   type ClientTls,
   channelCredentials,
   connectSession,
-  connects,
   identityOptions,
   type OnSocket,
   socketAddress,

@@ -11,8 +11,6 @@ export interface Readiness {
   readonly canPeersVote: boolean;
   readonly isDiskStalled: boolean;
   readonly isStopping: boolean;
-  /** Why another store that this process runs is not ready. */
-  readonly otherObstacle?: string | undefined;
 }
 
 export const NOT_STARTED = "the store has not started yet";
@@ -25,7 +23,7 @@ export function obstacleOf(readiness: Readiness): string | undefined {
   if (!readiness.isConnectedToPd) return "PD has not taken a heartbeat of the store yet";
   if (!readiness.arePeersCaughtUp) return "the replicas of the store still apply their logs";
   if (!readiness.canPeersVote) return "the replicas of the store cannot vote yet";
-  return readiness.otherObstacle;
+  return undefined;
 }
 
 /** Returns the JSON of GET /ready?verbose: TiKV's fields, and the reason if there is one. */

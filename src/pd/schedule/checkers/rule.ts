@@ -117,10 +117,7 @@ function isWell({ context, region }: Check, peer: PeerInfo): boolean {
 }
 
 /** Judges by how long the store has been silent, not the peer: a peer alone may come back any time. */
-export function lossOf(
-  { context: { cluster }, region }: Pick<Check, "context" | "region">,
-  peer: PeerInfo,
-): Loss | undefined {
+function lossOf({ context: { cluster }, region }: Check, peer: PeerInfo): Loss | undefined {
   const { basic, config } = cluster;
   const store = basic.getStore(peer.storeId);
   if (store === undefined) return undefined;
