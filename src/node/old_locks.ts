@@ -92,6 +92,7 @@ const LOCKERS = new Map<string, (request: Uint8Array) => bigint>([
   ["/tikvpb.Tikv/KvPrewrite", (request) => toBigInt(kvrpcpb.PrewriteRequest.decode(request).startVersion)],
   ["/tikvpb.Tikv/KvPessimisticLock", startOfLock],
   [DIRECT.prewrite, (request) => prewritePartOf(request).startTs],
+  [DIRECT.firstPhase, (request) => prewritePartOf(request).startTs],
   [DIRECT.lock, startOfLock],
   [DIRECT.lockRead, (request) => startOfLock(lockReadOf(request).lock)],
 ]);

@@ -69,6 +69,12 @@ function judgeWrite(request: Uint8Array): { readonly need: Need; readonly body: 
   return { need, body: packWrite(write.startTs, { ...write, prewrite }) };
 }
 
+const judgePart: Judge = (request) => {
+  const part = prewritePartOf(request);
+  const { body: prewrite, need } = message("KvPrewrite", kvrpcpb.PrewriteRequest, part.prewrite);
+  return { need, body: packPrewritePart({ ...part, prewrite }) };
+};
+
 /** The entries decide which records are read, so it takes the right to read them all. */
 function needOfLookups({ key, records }: Lookups): Need {
   const all = records ? [between(records.recordPrefix, prefixNext(records.recordPrefix))] : [];
@@ -108,11 +114,8 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
     const keys = pairs.map(({ prefix }): KeyRange => ({ start: prefix, end: concatBytes(prefix, ABOVE_ARRAYS) }));
     return { need: { right: "write", keys: fenceKey ? [...keys, single(fenceKey)] : keys } };
   },
-  prewrite: (request) => {
-    const part = prewritePartOf(request);
-    const { body: prewrite, need } = message("KvPrewrite", kvrpcpb.PrewriteRequest, part.prewrite);
-    return { need, body: packPrewritePart({ ...part, prewrite }) };
-  },
+  prewrite: judgePart,
+  firstPhase: judgePart,
   commit: (request) => message("KvCommit", kvrpcpb.CommitRequest, request),
   lock: (request) => message("KvPessimisticLock", kvrpcpb.PessimisticLockRequest, request),
   lockRead: (request) => {

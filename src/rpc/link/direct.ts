@@ -25,6 +25,8 @@ export const DIRECT = {
   update: "/link/Update",
   stamp: "/link/Stamp",
   prewrite: "/link/Prewrite",
+  /** A Prewrite for two phases, which never commits. Stores of 0.8.0 lack it. */
+  firstPhase: "/link/FirstPhase",
   /** The request is a kvrpcpb.CommitRequest, and the response a WriteResponse. */
   commit: "/link/Commit",
   /** A kvrpcpb.PessimisticLockRequest, whose keys are locked one after the other. */
@@ -40,6 +42,7 @@ const WRITES = new Set<string>([
   DIRECT.update,
   DIRECT.stamp,
   DIRECT.prewrite,
+  DIRECT.firstPhase,
 ]);
 
 export function isDirectWrite(path: string): boolean {
@@ -179,7 +182,7 @@ export interface Seen {
 
 /** The outcome of a direct write. Only "written" has had an effect, and "unknown" may have had one. */
 export type WriteOutcome =
-  /** For one store's part of an async commit, `commitTs` is the min_commit_ts of that part. */
+  /** For one store's part of an async commit, `commitTs` is its min_commit_ts. For two phases, it means nothing. */
   | { readonly kind: "written"; readonly commitTs: bigint; readonly seen?: Seen | undefined }
   /** An update has found nothing to write. Or the adds to `key` cannot be applied to the value that they have seen. */
   | { readonly kind: "unchanged"; readonly seen: Seen; readonly key?: Part }

@@ -2,12 +2,12 @@
 import type { KeyRange } from "../../base/index.js";
 import { flagOf, listOf, numberOf, type Part, packParts, partOf, partsOf, required } from "./parts.js";
 
-/** One store's part of an async commit. Its WriteResponse has min_commit_ts in place of commit_ts. */
+/** One store's part of an async commit, or of the first of two phases. */
 export interface PrewritePart {
   readonly startTs: bigint;
-  /** A PrewriteRequest without start_ts and min_commit_ts. */
+  /** A PrewriteRequest without start_ts. For an async commit, it has no min_commit_ts either. */
   readonly prewrite: Uint8Array;
-  /** Whether the store raises min_commit_ts above the current timestamp. One part is enough. */
+  /** Whether the store raises an async commit's min_commit_ts above the current timestamp. One part is enough. */
   readonly takesTimestamp: boolean;
   /** See WriteRequest. */
   readonly mustNotWait: boolean;

@@ -16,6 +16,7 @@ export interface LinkDeps {
 }
 
 const LOCKS = ["PessimisticLock", DIRECT.lock, DIRECT.lockRead];
+const PREWRITES = ["Prewrite", DIRECT.prewrite, DIRECT.firstPhase];
 const CUT_MS = { least: 4_000, most: 7_000 };
 
 /**
@@ -55,7 +56,7 @@ function cut(rpc: StoreRpc, direct: DirectPort, { onLate, prng, sleep }: LinkDep
   let hasLocked = false;
   const pass = async (address: string, request: string): Promise<void> => {
     hasLocked ||= LOCKS.includes(request);
-    if (hasLocked && ["Prewrite", DIRECT.prewrite].includes(request) && cuts.size === 0 && prng.ratio(2, 3)) {
+    if (hasLocked && PREWRITES.includes(request) && cuts.size === 0 && prng.ratio(2, 3)) {
       const healed = sleep(prng.range(CUT_MS.least, CUT_MS.most)).then(() => cuts.delete(address));
       cuts.set(address, healed.then(onLate));
     }

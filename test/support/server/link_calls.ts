@@ -26,6 +26,10 @@ export function requestOf(
   const started = { context: wireContext, startVersion: fromBigInt(id) };
   const lock = (keys: Uint8Array[]) =>
     kvrpcpb.PessimisticLockRequest.encode({ ...started, ...lockOf(keys, id) }).finish();
+  const part = (fields: kvrpcpb.IPrewriteRequest) => {
+    const locks = kvrpcpb.PrewriteRequest.encode({ ...whole, tryOnePc: false, ...fields }).finish();
+    return link.packPrewritePart({ startTs: id, prewrite: locks, takesTimestamp: true, mustNotWait: false });
+  };
   return {
     read: () => link.packRead({ context, ts: undefined, keys: [first, key] }),
     scan: () =>
@@ -60,16 +64,8 @@ export function requestOf(
         life: 1n << 50n,
       }),
     stamp: () => link.packStamp(startTs, { context, fenceKey: first, delayMs: 1n, pairs }),
-    prewrite: () => {
-      const locks = { ...whole, tryOnePc: false, useAsyncCommit: true, secondaries: [key] };
-      const prewrite = kvrpcpb.PrewriteRequest.encode(locks).finish();
-      return link.packPrewritePart({
-        startTs: id,
-        prewrite,
-        takesTimestamp: true,
-        mustNotWait: false,
-      });
-    },
+    prewrite: () => part({ useAsyncCommit: true, secondaries: [key] }),
+    firstPhase: () => part({}),
     commit: () =>
       kvrpcpb.CommitRequest.encode({
         ...started,

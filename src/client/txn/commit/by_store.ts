@@ -4,15 +4,16 @@
  */
 
 import { kvrpcpb } from "../../../format/pb/index.js";
-import { DIRECT, packPrewritePart, writeResponseOf } from "../../../rpc/link/index.js";
+import { DIRECT, writeResponseOf } from "../../../rpc/link/index.js";
 import type { Backoffer } from "../../region/backoff.js";
+import type { DirectRoute } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";
 import {
   afterEarlierReads,
   checkedWrite,
   directBytesMax,
   directWrite,
-  sendWrite,
+  sendParts,
   writeDirect,
 } from "../direct/calls.js";
 import { prewriteBytes, withContext } from "../direct/prewrite_bytes.js";
@@ -64,33 +65,16 @@ function prewriteAsync(
   if (parts === undefined) return undefined;
   context.gcHold.check(startTs);
   const ttlMs = prewriteTtlMs(input, context.options.managedTtlMs);
-  const send = async (part: StorePart): Promise<DirectPrewrite> => {
-    const { route } = part;
-    const mutations = shareOf(part, all);
+  const prewriteOf = (mutations: readonly CommitMutation[], route: DirectRoute) => {
     const hasPrimary = mutations.some(({ key }) => key === primary);
     const secondaries = hasPrimary ? keys.filter((key) => key !== primary) : [];
     const locks = { ttlMs, txnSize: all.length, secondaries };
     const prewrite = prewriteBytes(route.context, mutations, { primary, forUpdateTs, maxCommitTs, locks });
-    const request = {
-      startTs,
-      prewrite,
-      // commit_ts is the greatest min_commit_ts of all parts, so one part can keep it above all earlier timestamps.
-      takesTimestamp: hasPrimary && nowTs === undefined,
-    };
-    const { key } = mutations[0] as CommitMutation;
-    const pack = (_: unknown, mustNotWait: boolean) => packPrewritePart({ ...request, mustNotWait });
-    const write = { route, path: DIRECT.prewrite, key, pack };
-    return { mutations, isOnePc: false, outcome: await sendWrite(context, startTs, write, op) };
+    // commit_ts is the greatest min_commit_ts of all parts, so one part can keep it above all earlier timestamps.
+    return { startTs, prewrite, takesTimestamp: hasPrimary && nowTs === undefined };
   };
-  const sendAll = async (): Promise<DirectPrewrite[]> => {
-    const earlier = afterEarlierReads(context, (parts[0] as StorePart).route, op);
-    if (earlier !== undefined) await earlier;
-    // This is the last point at which the commit can fail with nothing to undo. All parts are sent in this turn, and
-    // each gets an outcome, so the caller knows of every lock that may exist.
-    op.check();
-    return Promise.all(parts.map(send));
-  };
-  return sendAll();
+  const send = () => sendParts(context, { mutations: all, parts, path: DIRECT.prewrite }, prewriteOf, op);
+  return afterEarlierReads(context, (parts[0] as StorePart).route, op)?.then(send) ?? send();
 }
 
 /** Commits the locks of a committed transaction. Returns the keys whose locks may remain. */

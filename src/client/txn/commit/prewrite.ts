@@ -1,25 +1,28 @@
 /**
- * The first of two phases: locks the keys of a transaction, Region by Region. These requests never commit it.
+ * The first of two phases: locks the keys of a transaction, with one call to each store or else Region by Region.
+ * These requests never commit it.
  * Source: client-go txnkv/transaction/prewrite.go.
  */
 
 import { fromBigInt, fromMs, kvrpcpb } from "../../../format/pb/index.js";
-import type { WriteOutcome } from "../../../rpc/link/index.js";
+import { DIRECT, type WriteOutcome } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
 import { type AssertionLevelName, TXN_BATCH_BYTES_MAX } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { CachedRegion } from "../../region/cache.js";
 import { type ChunkLimit, sendChunks } from "../../region/chunks.js";
-import { RELOAD } from "../../region/request.js";
+import { type DirectRoute, RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
-import { mutationProto } from "../direct/prewrite_bytes.js";
+import { directBytesMax, sendParts } from "../direct/calls.js";
+import { mutationProto, withContext } from "../direct/prewrite_bytes.js";
+import { storeParts } from "../direct/routes.js";
 import { TxnAbortedError, WriteConflictError } from "../errors.js";
 import type { SerialCheck } from "../isolation/serial_check.js";
 import { locksOf } from "../key_error.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { LockView } from "../lock/view.js";
 import { ExpiryOrigin } from "./expiry_origin.js";
-import { actionOf, type CommitMutation, lockTtlMs } from "./plan.js";
+import { actionOf, type CommitMutation, lockTtlMs, ONE_PC_KEYS_MAX } from "./plan.js";
 
 /** The input of a commit. */
 export interface CommitInput {
@@ -54,10 +57,10 @@ export interface CommitInput {
   readonly serialCheck?: SerialCheck | undefined;
 }
 
-/** A direct call of by_store.ts, and its outcome. */
+/** A direct call, and its outcome. */
 export interface DirectPrewrite {
   readonly mutations: readonly CommitMutation[];
-  readonly isOnePc: boolean;
+  readonly isOnePc?: boolean;
   readonly outcome: WriteOutcome;
 }
 
@@ -100,15 +103,30 @@ export class PrewritePhase {
    */
   async run(sent: readonly DirectPrewrite[], op: Backoffer): Promise<void> {
     const { mutations, nowTs, startTs } = this.#input;
-    const written = this.#takeOver(sent);
+    let written = this.#takeOver(sent);
     this.#context.gcHold.check(startTs);
     const expiring = mutations.find(({ expiry }) => expiry !== undefined);
     if (expiring !== undefined) await this.#context.expirySupport.check(expiring.key, startTs, op);
     await this.#origin.begin(nowTs, () => this.#context.timestamp(op));
     // A direct call that arrives between two of these requests locks the other keys with the store's own origin.
     if (this.#isRetry) this.#origin.outdate();
+    // After a direct call that has failed, only a request by Region reports the reason.
+    if (sent.length === 0) written = this.#takeOver(await this.#sendByStore(op));
     const left = this.#primaryFirst().filter((mutation) => !written.has(mutation));
     await this.#sendAll(left, op);
+  }
+
+  /** Each request is the Prewrite of several Regions, and so is as harmless as those if it is late or repeated. */
+  async #sendByStore(op: Backoffer): Promise<readonly DirectPrewrite[]> {
+    const [context, { mutations, sizeBytes, startTs }] = [this.#context, this.#input];
+    if (sizeBytes > directBytesMax(context) || mutations.length > ONE_PC_KEYS_MAX) return [];
+    const keys = mutations.map(({ key }) => key);
+    const prewriteOf = (part: readonly CommitMutation[], route: DirectRoute) => {
+      const body = kvrpcpb.PrewriteRequest.encode({ ...this.#body(part), startVersion: null }).finish();
+      return { startTs, prewrite: withContext(route, body), takesTimestamp: false };
+    };
+    const parts = storeParts(context, keys) ?? [];
+    return sendParts(context, { mutations, parts, path: DIRECT.firstPhase }, prewriteOf, op);
   }
 
   /**

@@ -14,8 +14,10 @@ import {
   type CheckedReads,
   DIRECT,
   type KnownOutcome,
+  type PrewritePart,
   packAddingWrite,
   packCheckedWrite,
+  packPrewritePart,
   packRead,
   packWrite,
   READ_BYTES_MAX,
@@ -139,6 +141,27 @@ export function commitsInOneCall(context: TxnClientContext, keys: readonly Uint8
   return (directRoute(context, keys) ?? solePart(context, keys)) !== undefined;
 }
 
+/**
+ * Sends each store its share of the mutations, once, as the request that `prewriteOf` makes of it. It throws only if
+ * `op` has ended. Otherwise each part gets an outcome, so the caller knows of every lock that may exist.
+ */
+export function sendParts<M extends DirectMutation>(
+  context: TxnClientContext,
+  { mutations: all, parts, path }: { mutations: readonly M[]; parts: readonly StorePart[]; path: string },
+  prewriteOf: (mutations: readonly M[], route: DirectRoute) => Omit<PrewritePart, "mustNotWait">,
+  op: Backoffer,
+): Promise<{ mutations: readonly M[]; outcome: WriteOutcome }[]> {
+  op.check();
+  const send = async (part: StorePart) => {
+    const [{ route }, mutations] = [part, shareOf(part, all)];
+    const request = prewriteOf(mutations, route);
+    const pack = (_: unknown, mustNotWait: boolean) => packPrewritePart({ mustNotWait, ...request });
+    const write = { route, path, key: (mutations[0] as M).key, pack };
+    return { mutations, outcome: await sendWrite(context, request.startTs, write, op) };
+  };
+  return Promise.all(parts.map(send));
+}
+
 /** Returns undefined if one phase cannot commit these sorted mutations. Without `terms`, they are blind. */
 export function directWrite(
   context: TxnClientContext,
@@ -249,7 +272,7 @@ export async function writeDirect(
 /**
  * As `writeDirect`, for a caller that has waited for the earlier reads. It rejects only for a bug or a broken response.
  */
-export async function sendWrite(
+async function sendWrite(
   { parts, prefetched }: TxnClientContext,
   startTs: bigint | undefined,
   { key, pack, path, regions, route }: Omit<DirectWrite, "fenceKeys">,

@@ -34,6 +34,8 @@ export interface PrewriteTerms {
   readonly mayWait: boolean;
   /** What must still hold at the commit_ts of a 1PC. */
   readonly reads?: CheckedReads | undefined;
+  /** Whether the client expects locks for two phases. */
+  readonly isFirstPhase?: boolean;
 }
 
 type AddTerms = Pick<AddCall, "additions" | "hasExpiries" | "timestamps">;
@@ -75,7 +77,7 @@ export class DirectCommits {
   }
 
   /** Runs an encoded PrewriteRequest. */
-  async run(bytes: Uint8Array, { mayWait, readTs, reads }: PrewriteTerms): Promise<WriteOutcome> {
+  async run(bytes: Uint8Array, { isFirstPhase, mayWait, readTs, reads }: PrewriteTerms): Promise<WriteOutcome> {
     const { txn } = this.storage;
     const parsed = this.parse(bytes, readTs);
     if (parsed === undefined) return WRITE_DECLINED;
@@ -97,7 +99,8 @@ export class DirectCommits {
     const reply = await (mayWait
       ? txn.commitWaits.around(attempt, (it) => (it.ok ? it.value.locks.find(isAhead) : undefined))
       : attempt());
-    return outcomeOf(reply);
+    const isLocked = isFirstPhase && reply.ok && reply.value.locks.length === 0;
+    return isLocked ? { kind: "written", commitTs: startTs + 1n } : outcomeOf(reply);
   }
 
   /** Runs an encoded PrewriteRequest for one phase whose adds the store evaluates. */

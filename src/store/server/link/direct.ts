@@ -196,6 +196,11 @@ export class DirectCalls {
     return takesTimestamp ? this.atPresent(1, above) : above(0n);
   }
 
+  async firstPhase(bytes: Uint8Array): Promise<LinkResponse> {
+    const { mustNotWait, prewrite, startTs } = prewritePartOf(bytes);
+    return answerOf(await this.commits.run(stamped(prewrite, startTs), { mayWait: !mustNotWait, isFirstPhase: true }));
+  }
+
   async commit(bytes: Uint8Array): Promise<LinkResponse> {
     return answerOf(await this.commits.commit(bytes));
   }

@@ -29,6 +29,7 @@ async function meet(lockVersion: number, lockType: kvrpcpb.Op, isPessimistic = f
     parts: {
       locator: { locate: async () => ({}) },
       mode: { fromWire: (key: Uint8Array) => key },
+      rpc: {},
       sender: { send },
     },
   } as unknown as TxnClientContext;
@@ -47,7 +48,7 @@ async function meet(lockVersion: number, lockType: kvrpcpb.Op, isPessimistic = f
   const wait = async (): Promise<void> => {
     nowMs += WAIT_MS;
   };
-  const op = { wait, fork: () => op, spentMs: 0 } as unknown as Backoffer;
+  const op = { wait, check: () => {}, fork: () => op, spentMs: 0 } as unknown as Backoffer;
   try {
     await new PrewritePhase(input, context, resolver).run([], op);
     return `locks at ${nowMs}`;

@@ -25,6 +25,7 @@ const RIGHTS: Record<DirectName, "read" | "write"> = {
   update: "write",
   stamp: "write",
   prewrite: "write",
+  firstPhase: "write",
   commit: "write",
   lock: "write",
   lockRead: "write",
