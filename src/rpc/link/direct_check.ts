@@ -12,7 +12,7 @@ export interface CheckRequest {
   readonly lockTs: bigint;
   readonly readTs: bigint;
   readonly commitTs: bigint;
-  /** At most CHECKED_READS_MAX, all within one Region. */
+  /** At most CHECKED_READS_MAX, in Regions that one store leads. No range reaches beyond its Region. */
   readonly items: readonly ReadItem[];
 }
 

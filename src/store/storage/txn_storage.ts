@@ -316,8 +316,11 @@ export class RaftTxnStorage implements TxnStorage {
     return ctx instanceof Promise ? ctx.then(checkIn) : checkIn(ctx);
   }
 
-  checkPage(ctx: TxnContext, request: CheckRequest): TxnReply<CheckedPage> | Promise<TxnReply<CheckedPage>> {
-    return checkPage(this.readDeps, this.preparer, ctx, request);
+  checkPage(given: TxnContext, request: CheckRequest): TxnReply<CheckedPage> | Promise<TxnReply<CheckedPage>> {
+    const checkIn = (ctx: TxnContext) => checkPage(this.readDeps, this.preparer, ctx, request);
+    const keys = request.items.map(({ key }) => key);
+    const ctx = this.across(given, keys);
+    return ctx instanceof Promise ? ctx.then(checkIn) : checkIn(ctx);
   }
 
   readRanges<T>(

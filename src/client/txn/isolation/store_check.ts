@@ -18,11 +18,11 @@ import type { WireRange } from "../../key_mode.js";
 import { BATCH_KEYS_BYTES_MAX } from "../../options/client.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { CachedRegion } from "../../region/cache.js";
-import { type ChunkLimit, sendChunks } from "../../region/chunks.js";
+import { type ChunkLimit, cutChunks, sendChunks } from "../../region/chunks.js";
 import { earlierEnd } from "../../region/locator.js";
 import type { TxnClientContext } from "../context.js";
 import { noteFailure } from "../direct/calls.js";
-import { hasDirectCalls } from "../direct/routes.js";
+import { hasDirectCalls, type StorePart, shareOf, storeParts } from "../direct/routes.js";
 import { changed, ExpiredRead, type TwoTimes } from "./changes.js";
 
 /** A key or a range that was read, or a part of such a range. */
@@ -58,8 +58,20 @@ export class StoreCheck {
   /** Returns what the client must still compare. Throws WriteConflict. */
   async run(reads: readonly Read[]): Promise<readonly Read[]> {
     if (!hasDirectCalls(this.#context)) return reads;
-    await this.#checkAll(reads, false);
+    await this.#checkAll(await this.#checkByStore(await this.#cutAtRegions(reads)), false);
     return this.#left;
+  }
+
+  /** Asks each store for one page, which is all that most transactions need. Returns the reads that remain. */
+  async #checkByStore(reads: readonly Read[]): Promise<readonly Read[]> {
+    const keys = reads.map(({ key }) => key);
+    const parts = cutChunks(reads, LIMIT).length === 1 ? storeParts(this.#context, keys) : undefined;
+    const check = async (part: StorePart): Promise<readonly Read[]> => {
+      const share = shareOf(part, reads);
+      const page = await this.#send(part.route.region, share);
+      return typeof page === "string" ? share : this.#take(page, share);
+    };
+    return parts === undefined ? reads : (await Promise.all(parts.map(check))).flat();
   }
 
   async #checkAll(reads: readonly Read[], isRepeated: boolean): Promise<void> {

@@ -11,6 +11,7 @@ import { belowSafePoint, lockConflict, MvccReader, type MvccSnapshot, Statistics
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { Failure } from "../errors.js";
 import { keysFailure, rangeFailure, txnScanStartFailure } from "../region/key_check.js";
+import { partOf } from "../region/span.js";
 import { failed, invalidRequest } from "../txn/errors.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type { TxnContext, TxnReply } from "../txn/types.js";
@@ -37,11 +38,14 @@ export function checkPage(
     const refused = end ? refuseRange(deps, COMMAND, ctx, key, end) : refuseRead(deps, COMMAND, ctx, [key]);
     if (refused !== undefined) return refused;
   }
+  const { span } = ctx;
+  // The snapshot of a span also has the Regions between its parts, which this store may not lead.
+  const failureOf = ({ end, key }: ReadItem, named: ReadDelegate): Failure | undefined => {
+    const peer = span?.[partOf(span, key, 0, key.length)]?.peer ?? named;
+    return keysFailure([key], peer) ?? (end && endFailure({ start: key, end }, peer));
+  };
   const outside = (peer: ReadDelegate) =>
-    items
-      .values()
-      .map(({ end, key }) => keysFailure([key], peer) ?? (end && endFailure({ start: key, end }, peer)))
-      .find((failure) => failure !== undefined);
+    (span && deps.kv.spanFailure(span)) ?? items.map((item) => failureOf(item, peer)).find(Boolean);
   // The cursor for single keys has no bounds, and would read so far ahead from each.
   const ahead = items.every(({ end }) => end) ? PAGE_RECORDS : undefined;
   return preparer.raised<CheckedPage>(ctx, commitTs, () => {
