@@ -4,7 +4,7 @@
  * Invariant: a sum is computed either by the store that commits it in the same step, or from a value that was read
  * under the key's lock. Each start_ts commits at most once, and a new one is taken only when the last cannot commit.
  */
-import { compareBytes } from "../../../base/index.js";
+import { compareBytes, equalBytes } from "../../../base/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import type { WriteOutcome } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
@@ -19,7 +19,7 @@ import { commitTwoPhase, endLater, inWindows, undo } from "../commit/two_phase.j
 import type { TxnClientContext } from "../context.js";
 import { addingWrite, type DirectWrite, directBytesMax, writeDirect } from "../direct/calls.js";
 import type { PrewriteTerms } from "../direct/prewrite_bytes.js";
-import { directRoute, hasDirectCalls, loadRoutes, storeParts } from "../direct/routes.js";
+import { directRoute, findLeader, hasDirectCalls, loadRoutes, storeParts } from "../direct/routes.js";
 import {
   CommitUndeterminedError,
   DeadlockError,
@@ -48,6 +48,9 @@ export interface AddingTxn {
   /** Its reads, if its isolation level does not check them. */
   readonly unchecked: ReadSet | undefined;
 }
+
+/** Returns the call that commits, on the routes that are cached now; undefined if there is none. */
+type WriteOf = () => Promise<DirectWrite | undefined>;
 
 /** The program has not asked for the locks of a commit. So it keeps them only this long while it waits for another. */
 const LEASE_MS = STORE_WAIT_MS;
@@ -123,8 +126,9 @@ export class CommitWithAdds {
         await loadRoutes(this.#context, mutations, this.#op);
       whole = this.#writeOf(mutations, this.#input);
     }
-    if (whole !== undefined) return (await this.#send(whole, this.#held !== undefined)) ?? this.#commitLocked();
-    return this.#commitHotLast() ?? this.#commitLocked();
+    if (whole === undefined) return this.#commitHotLast() ?? this.#commitLocked();
+    const again = async () => this.#writeOf(mutations, this.#input);
+    return (await this.#send(whole, again, this.#held !== undefined)) ?? this.#commitLocked();
   }
 
   #writeOf(mutations: readonly CommitMutation[], input: CommitInput & PrewriteTerms): DirectWrite | undefined {
@@ -132,12 +136,21 @@ export class CommitWithAdds {
     return addingWrite(this.#context, mutations, input, serialCheck?.hasReads ? serialCheck.forStore() : undefined);
   }
 
-  /** Sends the call that commits the transaction. Returns undefined if it has had no effect, and never will. */
-  async #send(write: DirectWrite, holdsLocks: boolean): Promise<bigint | undefined> {
+  /**
+   * Sends the call that commits the transaction. Returns undefined if it has had no effect, and never will. A call that
+   * was declined on an outdated route is sent again, because a lock on its key would delay the adds of all clients.
+   */
+  async #send(write: DirectWrite | undefined, again: WriteOf, holdsLocks: boolean): Promise<bigint | undefined> {
     const [context, input, op] = [this.#context, this.#input, this.#op];
     const { startTs } = input;
+    if (write === undefined) return undefined;
     context.gcHold.check(startTs);
     const outcome = await inWindows(input, holdsLocks, context, op, () => writeDirect(context, startTs, write, op));
+    if (outcome.kind === "declined") {
+      await findLeader(context, write.key, op);
+      const route = directRoute(context, [write.key]);
+      if (route && !equalBytes(route.context, write.route.context)) return this.#send(await again(), again, holdsLocks);
+    }
     if (outcome.kind === "written") return outcome.commitTs;
     if (outcome.kind !== "unknown") return this.#throwIfRefused(outcome);
     const fate = await fenceOwn(startTs, keysOf(input.mutations), context, op).catch(async (error: unknown) => {
@@ -181,11 +194,11 @@ export class CommitWithAdds {
     const prewriter = new PrewritePhase(rest, context, this.#txn.resolver);
     try {
       await prewriter.run([], op);
-      await prewriter.renew(op);
       // A version under a lock may lie above PD's next timestamp, and a sum below that version would be lost.
       const minCommitTs = rest.lockedTs && rest.lockedTs + 1n;
-      const write = this.#writeOf(last, { ...this.#input, minCommitTs, maxCommitTs: rest.maxCommitTs });
-      const commitTs = write && (await this.#send(write, true));
+      const terms = { ...this.#input, minCommitTs, maxCommitTs: rest.maxCommitTs };
+      const writeOf = () => prewriter.renew(op).then(() => this.#writeOf(last, terms));
+      const commitTs = await this.#send(await writeOf(), writeOf, true);
       if (commitTs === undefined) throw new TxnAbortedError(startTs, "a store has declined its commit");
       return await commitRest(rest, commitTs, context);
     } catch (error) {

@@ -1,8 +1,9 @@
 /** Routes direct calls to stores, using only cached Regions. Hot path. */
-import { keyInRange } from "../../../base/index.js";
+import { keyInRange, nextKey } from "../../../base/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { CachedRegion } from "../../region/cache.js";
 import type { Keyed } from "../../region/chunks.js";
+import { rangeProbe } from "../../region/probe.js";
 import type { DirectRoute } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";
 
@@ -33,6 +34,11 @@ export function loadRoutes(context: TxnClientContext, items: readonly Keyed[], o
   const keys = items.map(({ key }) => key);
   const { sender } = context.parts;
   return context.sendKeys(keys, op, (region, _, partOp) => sender.leaderAddress(region, partOp).then(() => region));
+}
+
+/** A direct call does not report why it is declined. This request by Region learns it, and so corrects the cache. */
+export async function findLeader({ parts }: TxnClientContext, key: Uint8Array, op: Backoffer): Promise<void> {
+  await parts.sender.sendTo(key, "Scan", rangeProbe(false, { start: key, end: nextKey(key) }).body, op);
 }
 
 /** The keys of a call that one store leads. */

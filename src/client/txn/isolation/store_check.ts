@@ -3,7 +3,7 @@
  * (store/storage/read/changed_reads.ts). What they cannot decide is left to changes.ts: locked keys, the keys of
  * queues, and all keys of a store that lacks the call, such as TiKV.
  */
-import { equalBytes, nextKey } from "../../../base/index.js";
+import { equalBytes } from "../../../base/index.js";
 import { fromBigInt } from "../../../format/pb/index.js";
 import {
   CHECKED_READS_MAX,
@@ -22,7 +22,7 @@ import { type ChunkLimit, cutChunks, sendChunks } from "../../region/chunks.js";
 import { earlierEnd } from "../../region/locator.js";
 import type { TxnClientContext } from "../context.js";
 import { noteFailure } from "../direct/calls.js";
-import { hasDirectCalls, type StorePart, shareOf, storeParts } from "../direct/routes.js";
+import { findLeader, hasDirectCalls, type StorePart, shareOf, storeParts } from "../direct/routes.js";
 import { changed, ExpiredRead, type TwoTimes } from "./changes.js";
 
 /** A key or a range that was read, or a part of such a range. */
@@ -102,7 +102,7 @@ export class StoreCheck {
     for (let rest = reads; rest.length > 0;) {
       const page = await this.#send(region, rest);
       if (page === "declined" && (rest !== reads || !isRepeated)) {
-        await this.#findLeader(region, (rest[0] as Read).key);
+        await findLeader(this.#context, (rest[0] as Read).key, this.#op.fork());
         return this.#checkAll(rest, true);
       }
       if (typeof page === "string") return void this.#left.push(...rest);
@@ -125,12 +125,6 @@ export class StoreCheck {
     noteFailure(this.#op, route, reply.error);
     // A store of 0.8.0 lacks the call. With access rules, it refuses it instead.
     return reply.error.kind === "protocol" ? "unsupported" : "declined";
-  }
-
-  /** A direct call does not report why it is declined. A request by Region does, and so corrects the cache. */
-  async #findLeader(region: CachedRegion, start: Uint8Array): Promise<void> {
-    const op = this.#op.fork();
-    await this.#times.later.scanDeps(true, false, () => op).readPage(region, { start, end: nextKey(start) }, 1, op);
   }
 
   /** Returns the reads that a page has not reached. Throws WriteConflict. */
