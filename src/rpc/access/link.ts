@@ -101,6 +101,7 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
     const judged = JUDGES[call.isChecked ? "checkedWrite" : "write"](call.write);
     return { ...judged, body: packAddingWrite({ ...call, write: judged.body ?? call.write }) };
   },
+  countAdds: (request) => ({ need: { right: "write", keys: readOf(request).keys.map(single) } }),
   check: (request) => {
     const keys = checkRequestOf(request).items.map(({ end, key }) => (end ? between(key, end) : single(key)));
     return { need: { right: "read", keys } };

@@ -1,4 +1,4 @@
-/** The direct call (direct.ts) of a transaction that adds to counters. */
+/** The direct calls (direct.ts) of a transaction that adds to counters. */
 import { latin1, utf8 } from "../../base/index.js";
 import { ADDEND_KINDS, type Addition, decodeCounter, encodeCounter } from "../../format/codec/index.js";
 import { MalformedWire } from "../../format/pb/index.js";
@@ -27,6 +27,16 @@ function numberIn(part: Part): number | undefined {
   const number = Number(latin1(part));
   if (number >= 0 && number <= Number.MAX_SAFE_INTEGER) return number;
   throw new MalformedWire("an addition has an invalid number");
+}
+
+/** The response to DIRECT.countAdds has a number for each key. */
+export function packAddCounts(counts: readonly number[]): Uint8Array {
+  return packParts(counts.map((count) => textOf(Math.round(count))));
+}
+
+/** Returns undefined if the call was declined. */
+export function addCountsOf(bytes: Uint8Array): number[] | undefined {
+  return partsOf(bytes)?.map((part) => required(numberIn(part)));
 }
 
 export function packAddingWrite({ additions, isChecked, write }: AddingWrite): Uint8Array {

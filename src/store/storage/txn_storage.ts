@@ -39,6 +39,7 @@ import {
 } from "../txn/index.js";
 import { keyFailure } from "./errors.js";
 import type { WriteQuota } from "./flow/write_quota.js";
+import { AddRates } from "./lock/add_rates.js";
 import { CommitDelay } from "./lock/commit_delay.js";
 import { CommitWaits, finishingIn } from "./lock/commit_waits.js";
 import { ContendedKeys } from "./lock/contended_keys.js";
@@ -51,7 +52,14 @@ import { checkPage } from "./read/changed_reads.js";
 import { checkReads, keysOfReads } from "./read/commit_reads.js";
 import { TxnPoints } from "./read/many_points.js";
 import { TxnReads } from "./read/points.js";
-import { ReadPreparer, type ReadPreparerDeps, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
+import {
+  ReadPreparer,
+  type ReadPreparerDeps,
+  readPointOf,
+  refuseRead,
+  type SafeTsSource,
+  unwrap,
+} from "./read/prepare.js";
 import { TxnScans } from "./read/scan.js";
 import type { ReadPool } from "./read_pool.js";
 import type { FeedGaps } from "./region/feed_gaps.js";
@@ -147,6 +155,7 @@ export class RaftTxnStorage implements TxnStorage {
   private readonly manager: LockManager;
   private readonly deadlocks: DeadlockDriver;
   private readonly memoryLocks: MemoryLockKeeper;
+  private readonly addRates: AddRates;
   private readonly flashbacks: Flashbacks;
 
   constructor(
@@ -214,8 +223,10 @@ export class RaftTxnStorage implements TxnStorage {
       holds: this.holds,
       memoryLocks: this.memoryLocks,
     });
+    this.addRates = new AddRates(deps.clock);
     this.adds = new AddRounds({
       ...shared,
+      rates: this.addRates,
       scheduler: this.scheduler,
       commitDelay: this.commitDelay,
       commitWaits: this.commitWaits,
@@ -321,6 +332,11 @@ export class RaftTxnStorage implements TxnStorage {
     const keys = request.items.map(({ key }) => key);
     const ctx = this.across(given, keys);
     return ctx instanceof Promise ? ctx.then(checkIn) : checkIn(ctx);
+  }
+
+  countAdds(ctx: TxnContext, keys: readonly Uint8Array[]): number[] | undefined {
+    const isServed = this.deps.kv.check(ctx).ok && refuseRead(this.readDeps, "count_adds", ctx, keys) === undefined;
+    return isServed ? keys.map((key) => this.addRates.note(key)) : undefined;
   }
 
   readRanges<T>(

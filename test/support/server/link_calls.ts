@@ -49,6 +49,7 @@ export function requestOf(
         isChecked: false,
         additions: new Map([[1, [plus(1, { min: 0, ttlSeconds: 60 })]]]),
       }),
+    countAdds: () => link.packRead({ context, ts: undefined, keys: [first, key] }),
     checkedWrite: () => checkedRequestOf(wireContext, first, { keys: [key] }, startTs),
     check: () => {
       const items = [{ key: first, end: key }, { key }];

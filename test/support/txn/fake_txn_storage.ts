@@ -62,6 +62,7 @@ export class FakeTxnStorage implements TxnStorage {
 
   readonly across: TxnStorage["across"] = (context) => context;
   readonly checkOf: TxnStorage["checkOf"] = () => () => undefined;
+  readonly countAdds: TxnStorage["countAdds"] = () => undefined;
   readonly checkPage: TxnStorage["checkPage"] = () => invalidRequest("not faked");
   readonly adds: TxnStorage["adds"] = { commit: async () => invalidRequest("not faked") };
   readonly commitDelay: TxnStorage["commitDelay"] = { run: (commit) => commit() };

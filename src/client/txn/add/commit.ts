@@ -37,6 +37,7 @@ import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { PessimisticLocks } from "../pessimistic/locks.js";
 import { SnapshotReader } from "../snapshot_reader.js";
+import { hottestOf } from "./hottest.js";
 
 /** What a commit needs of its transaction, besides its input. */
 export interface AddingTxn {
@@ -126,7 +127,7 @@ export class CommitWithAdds {
         await loadRoutes(this.#context, mutations, this.#op);
       whole = this.#writeOf(mutations, this.#input);
     }
-    if (whole === undefined) return this.#commitHotLast() ?? this.#commitLocked();
+    if (whole === undefined) return (await this.#commitHotLast()) ?? this.#commitLocked();
     const again = async () => this.#writeOf(mutations, this.#input);
     return (await this.#send(whole, again, this.#held !== undefined)) ?? this.#commitLocked();
   }
@@ -171,13 +172,14 @@ export class CommitWithAdds {
     return undefined;
   }
 
-  /** Returns undefined, and sends nothing, unless the Region of the hottest key can commit the transaction. */
-  #commitHotLast(): Promise<bigint> | undefined {
+  /** Returns undefined, and writes nothing, unless the Region of the hottest key can commit the transaction. */
+  async #commitHotLast(): Promise<bigint | undefined> {
     const [context, { mutations, sizeBytes }] = [this.#context, this.#input];
-    const hot = context.addCounts.note(mutations.filter(isAdd));
+    const adds = mutations.filter(isAdd);
+    const hot = adds[(await hottestOf(keysOf(adds), context, this.#op)) ?? -1];
+    if (hot === undefined) return undefined;
     const isBeside = ({ key }: CommitMutation): boolean => directRoute(context, [hot.key, key]) !== undefined;
     const [last, rest] = [mutations.filter(isBeside), mutations.filter((it) => !isBeside(it))];
-    if (!rest.every((it) => !isAdd(it) || context.addCounts.leads(hot, it))) return undefined;
     this.#hot = hot;
     // No heartbeat can prolong the locks, and TTLs must count from one timestamp.
     const isSmall = fitsAsyncCommit(mutations) && sizeBytes <= directBytesMax(context);

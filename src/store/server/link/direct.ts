@@ -15,6 +15,7 @@ import {
 import { fromBigInt, kvrpcpb, StrictReader, toBigInt, WireWriter } from "../../../format/pb/index.js";
 import {
   ADDEND_LIMIT,
+  ADDITIONS_MAX,
   addingWriteOf,
   CHECKED_READS_MAX,
   type CheckedReads,
@@ -25,6 +26,7 @@ import {
   type LinkResponse,
   lockReadOf,
   type Part,
+  packAddCounts,
   packCheckedPage,
   packFirstPageResponse,
   packReadResponse,
@@ -46,6 +48,7 @@ import {
 import { newExecDetails } from "../../storage/index.js";
 import { unavailable } from "../grpc_status.js";
 import { type Answer, answered, isStatus, type RpcContext, type Served } from "../rpc.js";
+import { encodedKeys } from "../txn/requests.js";
 import { type DirectCommits, decoded, type PrewriteTerms } from "./commits.js";
 import { lockInOrder, lockWithinBudget } from "./locks.js";
 import { lookUp } from "./lookups.js";
@@ -127,6 +130,13 @@ export class DirectCalls {
     if (startTs === undefined || (reads && isTooMuch(reads))) return DECLINED;
     const terms = { additions, hasExpiries, timestamps: this.timestampsOrNone };
     return answerOf(await this.commits.add(stamped(prewrite, startTs), terms, reads));
+  }
+
+  countAdds(bytes: Uint8Array): LinkResponse {
+    const { context, keys } = readOf(bytes);
+    if (keys.length > ADDITIONS_MAX) return DECLINED;
+    const counts = this.context.storage.txn.countAdds(this.commits.contextOf(context).ctx, encodedKeys(keys));
+    return counts === undefined ? DECLINED : packAddCounts(counts);
   }
 
   private readonly timestampsOrNone = async (count: number): Promise<bigint | undefined> => {

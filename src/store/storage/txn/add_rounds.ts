@@ -13,6 +13,7 @@
 import { assert, compareBytes, latin1, MIB, ok } from "../../../base/index.js";
 import { keyFromRaw, LOCK_TYPE, type Lock, newLock } from "../../../format/codec/index.js";
 import type { AddingCommit, LockInfo } from "../../txn/index.js";
+import type { AddRates } from "../lock/add_rates.js";
 import type { CommitDelay } from "../lock/commit_delay.js";
 import { type CommitWaits, isFinishing } from "../lock/commit_waits.js";
 import type { Command } from "../lock/key_holds.js";
@@ -38,6 +39,7 @@ const DECLINED = invalidRequest("the store cannot evaluate the adds of this tran
 const NO_WAIT = { lockWaitMs: 0 };
 
 interface AddRoundsDeps extends Pick<TxnDeps, "concurrencyManager" | "kv"> {
+  readonly rates: AddRates;
   readonly scheduler: Pick<TxnScheduler, "latches" | "runLatched">;
   readonly commitDelay: Pick<CommitDelay, "onCommand">;
   /** Whether a prewrite would have to yield to a hold. */
@@ -74,6 +76,7 @@ export class AddRounds {
     const keys = prewrite.mutations.map(({ key }) => key);
     const names = keys.map((key) => latin1(key));
     if (new Set(names).size < names.length) return DECLINED;
+    for (const index of additions.keys()) this.deps.rates.note(keys[index] as Uint8Array);
     const attempt = (): Promise<AddReply> => this.enqueue(call, keys, names);
     let turn: Turn | undefined;
     const lockIn = (reply: AddReply): LockInfo | undefined => {

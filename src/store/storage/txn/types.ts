@@ -292,6 +292,8 @@ export interface TxnStorage {
   across(ctx: TxnContext, keys: readonly Uint8Array[]): TxnContext | Promise<TxnContext>;
   /** Returns the check of reads in any Regions of this store; see read/commit_reads.ts. */
   checkOf(ctx: TxnContext, reads: CommitReads): CommitCheck | Promise<CommitCheck>;
+  /** Counts an add to each encoded key, and returns their numbers; undefined if the request is refused. */
+  countAdds(ctx: TxnContext, keys: readonly Uint8Array[]): number[] | undefined;
   /** Checks the first reads of a commit in two phases; see read/changed_reads.ts. */
   checkPage(ctx: TxnContext, request: CheckRequest): TxnReply<CheckedPage> | Promise<TxnReply<CheckedPage>>;
   readonly adds: { commit(call: AddCall): Promise<AddReply> };

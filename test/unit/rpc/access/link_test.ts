@@ -25,6 +25,7 @@ const RIGHTS: Record<DirectName, "read" | "write"> = {
   update: "write",
   stamp: "write",
   prewrite: "write",
+  countAdds: "write",
   firstPhase: "write",
   commit: "write",
   lock: "write",

@@ -70,6 +70,7 @@ function isServed(name: DirectName, { body, kind }: link.LinkFrame): boolean {
   if (link.isDirectWrite(DIRECT[name]) || name === "commit")
     return link.writeResponseOf(body).outcome.kind === "written";
   if (name === "check") return link.checkedPageOf(body) !== undefined;
+  if (name === "countAdds") return link.addCountsOf(body) !== undefined;
   if (name === "lockRead")
     return link.readResponseOf(link.lockResponseOf(body)?.read ?? link.DECLINED, 1) !== undefined;
   if (name === "lock") {
