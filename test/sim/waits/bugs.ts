@@ -15,7 +15,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     name: "waits_report_delays_writers",
     what: "the retry of a slow function locks the keys that it only reads",
     file: KEY_CHOICE,
-    edits: [{ find: "last.isShort && !last.isFirst", replace: "!last.isFirst" }],
+    edits: [{ find: "lost = last.isShort", replace: "lost = true" }],
   },
   {
     name: "waits_retry_without_heartbeat",
@@ -49,7 +49,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     name: "waits_reader_starves",
     what: "no run locks the keys that it only reads",
     file: KEY_CHOICE,
-    edits: [{ find: "last.isShort && !last.isFirst", replace: "false" }],
+    edits: [{ find: "lost = last.isShort", replace: "lost = false" }],
   },
 ];
 

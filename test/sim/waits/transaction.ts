@@ -142,6 +142,8 @@ class Drawn {
     private readonly lockWaitMs: number | undefined,
     private readonly recorder: Recorder,
     private readonly leases: LeaseBounds,
+    /** The first run that may lock a key which it only reads. */
+    private readonly sharingRun: number,
   ) {
     this.locked = steps.flatMap(({ locks = [] }) => locks);
     const isChecked = mode.isolation === "serializable";
@@ -233,7 +235,10 @@ class Drawn {
       recorder.deadHoldMs = Math.min(this.leases.mostUs / 1000 + 1_000, DEAD_PESSIMISTIC_MS);
     const text = `run ${recorder.call.runs.length}: ${label}, or wait for the next run`;
     const isShort = recorder.clocks.nowUs() - fromUs < SHORT_US + ROUNDING_US;
-    this.shared = [...this.turns, ...(isShort && recorder.call.runs.length > 1 ? recorder.call.gotten : [])];
+    this.shared = [
+      ...this.turns,
+      ...(isShort && recorder.call.runs.length + 1 >= this.sharingRun ? recorder.call.gotten : []),
+    ];
     const phase = recorder.enter("wait", text, { write: locked, share: this.shared, read: checked }, both);
     phase.lease = leaseOfFirstLocks(phase.fromUs);
   }
@@ -274,7 +279,7 @@ export function transact(stage: Stage, process: ClientProcess, { inner, lock }: 
   const work = async (recorder: Recorder): Promise<boolean> => {
     // Only a dead client or a fault can make a commit slow.
     const leases = new LeaseBounds(plan.hasDeath || plan.hasFaults ? Infinity : SLACK_US);
-    const drawn = new Drawn(steps, mode, limits, lockWaitMs, recorder, leases);
+    const drawn = new Drawn(steps, mode, limits, lockWaitMs, recorder, leases, plan.isSplit ? 2 : 3);
     await process.transactions.run(TEXT, (txn) => drawn.run(txn), given);
     drawn.onCommitted();
     return true;

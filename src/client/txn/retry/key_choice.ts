@@ -8,7 +8,8 @@
  *
  * A key is contended if an attempt has conflicted on it, or another retry of this client has recently. A key that is
  * only read is not locked earlier, because most such keys rarely change, and the lock blocks their writers for as long
- * as the function runs. Ranges are never locked. Isolation depends on none of this.
+ * as the function runs. The exception is a contended key of a commit that takes several calls: it would find the
+ * conflict only after it has written all its locks. Ranges are never locked. Isolation depends on none of this.
  */
 
 import { keyInRange, MIB, nextKey } from "../../../base/index.js";
@@ -18,6 +19,7 @@ import { ClientError } from "../../errors.js";
 import type { WireRange } from "../../key_mode.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
+import { commitsInOneCall } from "../direct/calls.js";
 import { leadingPart } from "../direct/routes.js";
 import type { LostRead, UsedKeys } from "../isolation/lost_read.js";
 import { rollbackPessimistic } from "../lock/pessimistic_rollback.js";
@@ -86,8 +88,10 @@ export class KeyChoice {
     const { reads, written } = last.used;
     const names = new Set(written.map(mapKey));
     const conflicted = this.conflictKeys.filter((key) => names.has(mapKey(key)));
-    const locksLost = last.isShort && !last.isFirst;
-    const lost = locksLost ? (reads?.keys.filter((key) => this.#lostKeys.has(mapKey(key))) ?? []) : [];
+    const isDear = !commitsInOneCall(this.#context, written);
+    const isLost = (key: Uint8Array): boolean =>
+      (!last.isFirst && this.#lostKeys.has(mapKey(key))) || (isDear && isContended(this.#context, key));
+    const lost = last.isShort ? (reads?.keys.filter(isLost) ?? []) : [];
     // A crowd makes its own functions slow, so only an attempt that had the turn shows how long the function takes.
     const turns = last.isShort || !this.#hadTurn ? this.#turnKeys(written) : [];
     this.#hadTurn = turns.length > 0;
