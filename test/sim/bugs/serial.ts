@@ -129,6 +129,22 @@ export const SERIAL_BUGS: readonly Bug[] = [
     usesLink: true,
   },
   {
+    name: "declined_check_counts_as_passed",
+    what: "the reads whose check a store has declined are not checked by Region",
+    file: "src/client/txn/isolation/store_check.ts",
+    edits: [{ find: '"string" ? share :', replace: '"string" ? [] :' }],
+    workload: "serializable",
+    usesLink: true,
+  },
+  {
+    name: "first_phase_hides_locks",
+    what: "a store reports the first of two phases as written, although it has met a lock",
+    file: "src/store/server/link/commits.ts",
+    edits: [{ find: " && reply.value.locks.length === 0", replace: "" }],
+    workload: "serializable",
+    usesLink: true,
+  },
+  {
     name: "store_check_ignores_lock_option",
     what: "a store commits a guarded transaction whose lock has another holder",
     file: STORE_CHECK,

@@ -12,10 +12,10 @@ import { DRAWN_FROM } from "../options.js";
 import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
 
 const CALLS_MIN = 10;
-const { add, checkedWrite, lockRead, read, scan, stamp, update, write } = DIRECT;
+const { add, check, checkedWrite, firstPhase, lockRead, read, scan, stamp, update, write } = DIRECT;
 const CALLS_OF = {
   single: [read, write, update, scan],
-  serializable: [read, checkedWrite, lockRead],
+  serializable: [read, checkedWrite, firstPhase, check, lockRead],
   sums: [add],
   locks: [checkedWrite],
   queues: [stamp],

@@ -100,6 +100,13 @@ export const SUM_BUGS: readonly Bug[] = [
     ...OVER_LINK,
   },
   {
+    name: "unanswered_add_sent_again",
+    what: "an add without an answer is sent again, as a declined one is",
+    file: CLIENT,
+    edits: [{ find: 'outcome.kind === "declined"', replace: '["declined", "unknown"].includes(outcome.kind)' }],
+    ...OVER_LINK,
+  },
+  {
     name: "add_again_checks_nothing",
     what: "a commit under a new start_ts overwrites what was written since its snapshot",
     file: CLIENT,

@@ -22,5 +22,7 @@ export const BY_STORE_BUGS: readonly Bug[] = [
     file: "src/store/storage/region/written_versions.ts",
     edits: [{ find: "this.raise(firstSlot(hash), ts);", replace: "" }],
     ...OVER_LINK,
+    // With "txn", a late first phase locks a committed key again, and an assertion precedes the checkers.
+    workload: "sums",
   },
 ];

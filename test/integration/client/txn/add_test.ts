@@ -6,11 +6,11 @@ import { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { err, ok, utf8 } from "../../../../src/base/index.js";
+import { err, ok, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
 import { PessimisticLocks } from "../../../../src/client/txn/pessimistic/locks.js";
 import { encodeBytes } from "../../../../src/format/codec/index.js";
-import { fromBigInt } from "../../../../src/format/pb/index.js";
+import { fromBigInt, kvrpcpb } from "../../../../src/format/pb/index.js";
 import { type Client, OutOfBoundsError, open, WriteConflictError } from "../../../../src/open/index.js";
 import { DECLINED, DIRECT } from "../../../../src/rpc/link/index.js";
 import { RaftKv } from "../../../../src/store/storage/region/raft_kv.js";
@@ -84,6 +84,48 @@ test(
     const over = db.transaction((txn) => Promise.all([txn.add("a/total", 1, { max: 41 }), txn.put("c/over", 1)]));
     assert.instance(await failure(over), OutOfBoundsError);
     assert.is(await db.get("c/over"), undefined);
+  }),
+);
+
+/** Returns the keys by which the client has sent direct calls for locks. */
+function spyOnLocks(): () => string[] {
+  const { mock: spy } = mock.method(RegionSender.prototype, "sendDirectNow");
+  return () =>
+    spy.calls.flatMap(({ arguments: [, path, request] }) =>
+      path === DIRECT.lock
+        ? kvrpcpb.PessimisticLockRequest.decode(request).mutations.map((it) => utf8Decode(it.key))
+        : [],
+    );
+}
+
+const addToAll = (db: Client["json"], ...keys: string[]) =>
+  db.transaction((txn) => Promise.all(keys.map((key) => txn.add(key, 1))));
+
+test(
+  "the hot key is not locked when its leader moves",
+  onCluster((db) =>
+    run(async ({ cluster }) => {
+      const lockedKeys = spyOnLocks();
+      for (const store of [1, 2]) {
+        for (const { id } of await cluster.regions()) await cluster.transferLeader(id, store);
+        await db.transaction((txn) => Promise.all([txn.add("a/moved", 1), txn.put(`${"ac"[store - 1]}/beside`, 1)]));
+      }
+      assert.equal([lockedKeys(), await db.get("a/moved")], [[], 2]);
+    }),
+  ),
+);
+
+test(
+  "a new client learns the hottest key from the stores, and takes none among equals",
+  onCluster(async (db) => {
+    // Commits in one phase leave the client's own counts at zero.
+    await Promise.all(times(200, () => addToAll(db, "b/busy")));
+    const lockedKeys = spyOnLocks();
+    await addToAll(db, "a/idle", "b/busy", "c/idle");
+    assert.equal(lockedKeys(), ["a/idle", "c/idle"]);
+    for (let i = 0; i < 10; i++) await addToAll(db, "a/equal", "c/equal");
+    assert.equal(lockedKeys().slice(2), times(10, () => ["a/equal", "c/equal"]).flat());
+    assert.equal(await db.batchGet(["a/idle", "b/busy", "c/equal"]), [1, 201, 10]);
   }),
 );
 

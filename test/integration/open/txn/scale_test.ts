@@ -28,6 +28,7 @@ import { openWithHeldLeases } from "../../../support/open/stepped.js";
 import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { startTxnCluster } from "../../../support/txn/cluster.js";
+import { elsewhere } from "../../../support/txn/elsewhere.js";
 
 type Txn = Awaited<ReturnType<Client["text"]["begin"]>>;
 
@@ -79,7 +80,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     );
     spy.mock.restore();
     const reads = spy.mock.calls.filter(
-      ({ arguments: [, name, body] }) => /Get|Scan/.test(name) && !Object(body).keyOnly,
+      ({ arguments: [, name, body] }) => /Get|Scan/.test(name) && Object(body).limit !== 0,
     );
     return { conflict, valueReads: reads.length };
   }
@@ -172,6 +173,56 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     });
     assert.equal(await clients[1]?.batchGet(keys), ["3", "3", "3"]);
     for (const [i, { id }] of (await cluster.regions()).entries()) await cluster.transferLeader(id, i % stores);
+  });
+
+  test("each phase of a commit with reads takes one call for each store, unless that lacks the call", async () => {
+    const [written, read] = [
+      ["a", "i", "z"],
+      ["a/read", "i/read", "z/read"],
+    ];
+    const { sendDirectNow } = RegionSender.prototype;
+    const [direct, byRegion] = [
+      mock.method(RegionSender.prototype, "sendDirectNow"),
+      mock.method(RegionSender.prototype, "send"),
+    ];
+    const callsOfCommit = async (value: string): Promise<string> => {
+      const txn = await db.begin({ onePc: false });
+      await Promise.all([txn.batchGet(read), txn.batchPut(pairsOf(written, value))]);
+      for (const { mock: spy } of [direct, byRegion]) spy.resetCalls();
+      await txn.commit();
+      const names = [...direct.mock.calls, ...byRegion.mock.calls].map((it) => it.arguments[1]);
+      assert.equal(await clients[1]?.batchGet(written), [value, value, value]);
+      return names.filter((name) => name !== DIRECT.commit).join();
+    };
+    await eventually("all leaders are known", async () => {
+      for (const { id } of await cluster.regions()) await cluster.transferLeader(id, 0);
+      return (await callsOfCommit("new")) === [DIRECT.firstPhase, DIRECT.check, "Commit"].join();
+    });
+    direct.mock.mockImplementation(function (this: RegionSender, route, path, ...rest) {
+      return sendDirectNow.call(this, route, path === DIRECT.firstPhase ? "/link/Unknown" : path, ...rest);
+    });
+    assert.match(await callsOfCommit("old"), "Prewrite,Prewrite,Prewrite,Commit");
+    for (const [i, { id }] of (await cluster.regions()).entries()) await cluster.transferLeader(id, i % stores);
+  });
+
+  test("across replicated Regions, a second attempt locks a contended key that it only reads", async () => {
+    const lockingAttempt = async (): Promise<number> => {
+      let attempt = 0;
+      await db.transaction(async (txn) => {
+        attempt++;
+        await Promise.all([txn.get("i/rate"), txn.batchPut(pairsOf(["a/order", "z/order"], "v"))]);
+        const rival = await (clients[1] as Client["text"]).begin({ pessimistic: true, lockWaitMs: 0 });
+        // It fails if the attempt holds the key, and otherwise makes the attempt conflict.
+        await elsewhere(() =>
+          rival.put("i/rate", "v").then(
+            () => rival.commit(),
+            () => rival.rollback(),
+          ),
+        );
+      });
+      return attempt;
+    };
+    assert.equal([await lockingAttempt(), await lockingAttempt()], [3, stores === 1 ? 3 : 2]);
   });
 
   test("commits to the same Regions share their writes, and each has its own outcome", async () => {
