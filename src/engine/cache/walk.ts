@@ -146,8 +146,8 @@ export class Walk {
       host.credit.earn(prefix, host.limits.missesPerLoad / MISSES_PER_LOAD_AT_DELETED);
     // Of many gets, the one that completes the credit is a fair sample. The first would always be the lowest key.
     if (isScan) this.reader.requestForScan(this.edge, reverse, this.bounds);
-    else if (this.isForGets) this.reader.request(this.edge, reverse, this.bounds);
-    else this.reader.requestRationed(this.edge, this.bounds);
+    else if (!this.isForGets) this.reader.requestRationed(this.edge, this.bounds);
+    else this.reader.request(this.edge, reverse, this.bounds);
   }
 
   /** The reader need not know the state of a key that it ignores. */

@@ -55,7 +55,7 @@ const THIN_BUGS: readonly Bug[] = [
   bug("thinning forgets the versions of a pin", "thin", "hiderAt(page, hider, limit, pin)", "hider"),
   bug("a pin outlives the keys that died after it", "thin", "pin >= deadBy", "true"),
   bug("a write takes the version of a pin", "thin", "page.pins.length > 0", "false"),
-  bug("a pin serves the other gets of a group", "walk", "if (this.isForGets) return", "if (false) return"),
+  bug("a pin serves the other gets of a group", "walk", "if (this.isForGets)", "if (false)"),
 ];
 
 /** Returns the first difference that the model finds with the bug, or undefined. */
