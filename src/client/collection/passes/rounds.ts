@@ -3,6 +3,7 @@
  * its keys, so the client works on one while the store commits another.
  */
 import { compareBytes, nextKey, reportedElsewhere, rethrowAssertion } from "../../../base/index.js";
+import { Serial } from "../../../base/timers/index.js";
 import type { WireRange } from "../../key_mode.js";
 import type { OperationOptions } from "../../types.js";
 import type { CollectionStore } from "../store.js";
@@ -34,9 +35,9 @@ export class PageRounds {
   readonly #options: OperationOptions;
   readonly #keyOnly: boolean;
   readonly #pages: PageSize;
+  /** At most WIDTH wait. */
+  readonly #retries = new Serial();
   #length = 1;
-  /** Settles when the transactions that run in turn have ended. */
-  #turn: Promise<unknown> = Promise.resolve();
 
   constructor(store: CollectionStore, options: OperationOptions, pageSize: number, keyOnly: boolean) {
     this.#store = store;
@@ -91,11 +92,7 @@ export class PageRounds {
         }
         return { count: found.length, next, result: await work(writer, found, attempts > 1) };
       });
-    const inTurn = (size: number) => {
-      const done = this.#turn.then(() => transaction(size));
-      this.#turn = done.catch(reportedElsewhere);
-      return done;
-    };
+    const inTurn = (size: number) => this.#retries.run(() => transaction(size));
     const parts = [];
     do {
       try {
