@@ -20,6 +20,9 @@ export const CTL_DESCRIPTION = "read and write keys, make backups, and administe
 /** Where `up` keeps its data. */
 export const UP_DIR_DEFAULT = `${DATA_DIR_DEFAULT}/up`;
 
+/** With more, the ports of the stores would reach their status ports. */
+export const STORES_MAX = 20;
+
 /** Flags without a configuration key. Absent flags are undefined or false. */
 export interface GeneralFlags {
   readonly config?: string;
@@ -243,6 +246,15 @@ function moreHosts(text: string, before: readonly string[] = []): readonly strin
 /** An empty flag keeps its meaning, which is that PD needs no external etcd. */
 function moreEtcds(text: string, before: readonly string[] = []): readonly string[] {
   return text.trim() === "" ? before : [...before, ...text.split(",")];
+}
+
+/** Returns the parser of a flag that takes a number in this range. */
+export function wholeNumber(min: number, max: number): (given: string) => number {
+  return (given) => {
+    const number = Number(given);
+    if (/^\d{1,5}$/.test(given) && number >= min && number <= max) return number;
+    throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
+  };
 }
 
 export function pathOf(text: string): string {

@@ -46,6 +46,7 @@ export function readyBlock(info: ReadyInfo, seconds: number): string {
   const pd = info.advertised_pd ?? info.pd;
   if (pd !== null) rows.push(["PD", pd], ["dashboard", dashboard({ ...info, pd })]);
   if (info.store !== null) rows.push(["store", info.store]);
+  for (const { name, store } of info.extra_stores ?? []) rows.push([name, store]);
   if (info.status !== null) rows.push(["status", urlOf(info, info.status, "/status")]);
   if (info.engine !== "etcd") rows.push(["data", info.data_dir === "" ? IN_MEMORY : info.data_dir]);
   if (info.engine !== null) rows.push(["engine", info.engine]);

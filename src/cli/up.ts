@@ -3,11 +3,11 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, Option } from "commander";
 import { type FlagValue, hasOwnSecret } from "../base/config/index.js";
 import { PD_PORT, PORT_MAX, STATUS_PORT, STORE_PORT, TikvError } from "../base/index.js";
 import type { UpOptions, UpOutput } from "../node/index.js";
-import { addFlags, type GeneralFlags, UP_DIR_DEFAULT } from "./flags.js";
+import { addFlags, type GeneralFlags, STORES_MAX, UP_DIR_DEFAULT, wholeNumber } from "./flags.js";
 import { certificateFolderOf, claimCertificateFolder } from "./own_keys.js";
 import { prepare, runOptions } from "./prepare.js";
 import { upBlock } from "./ready_block.js";
@@ -24,7 +24,6 @@ interface UpFlags extends GeneralFlags {
 
 const CERTIFICATES = { hosts: ["localhost", "127.0.0.1"], clients: ["client"], days: 825 };
 const PDS_MAX = 7;
-const STORES_MAX = 20;
 
 const HELP = `
 Examples:
@@ -72,14 +71,6 @@ export function registerUp(program: Command): void {
     .addHelpText("after", HELP)
     .action(() => up(command));
   addFlags(command, "up");
-}
-
-function wholeNumber(min: number, max: number): (given: string) => number {
-  return (given) => {
-    const number = Number(given);
-    if (/^\d{1,5}$/.test(given) && number >= min && number <= max) return number;
-    throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
-  };
 }
 
 async function up(command: Command): Promise<void> {

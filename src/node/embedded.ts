@@ -18,7 +18,16 @@ import { storeRoutes } from "../store/server/index.js";
 import { continuousBackupOf, NO_BACKUP, type NodeBackup } from "./continuous_backup/start.js";
 import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type NodeIpc, openNodeIpc } from "./ipc_server.js";
-import { IN_MEMORY, lacksData, lostStoreError, type NodeDirs, nodeDirs, refuseHost, refuseLostPd } from "./layout.js";
+import {
+  IN_MEMORY,
+  lacksData,
+  lostStoreError,
+  type NodeDirs,
+  nodeDirs,
+  refuseExtraStores,
+  refuseHost,
+  refuseLostPd,
+} from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
 import { withoutKeys } from "./log/redaction.js";
 import { OldLocks } from "./old_locks.js";
@@ -262,6 +271,7 @@ function openUrlAdvice(command: string): string {
 
 /** Refuses a cluster whose stores are not just the directory's own: calls would wait for the others for ever. */
 async function checkStores({ base, store }: NodeDirs, links: LinkServer, isReadOnly: boolean): Promise<void> {
+  refuseExtraStores(base);
   const pd = new PdClient({ endpoints: LINK_ENDPOINTS, link: links.connect() });
   // A PD without a cluster refuses the question.
   const reply = await pd.getAllStores().finally(() => pd.close());

@@ -6,6 +6,7 @@
  *   rutile pd      RocksDB's files; among several hosts also HOST and etcd-N (src/pd/membership)
  *   rutile store   db, snap
  *   open, start    pd, store; while it is open, OWNER (src/rpc/ipc); until a restore has finished, RESTORING
+ *   start --stores as above, and extra-stores/2/store, …; once it has left, extra-stores/2/removed-TIME
  *   rutile up      pd (or etcd, pd-1, …), store-1, store-2, …
  *
  * `up` grows a directory of `open` without moving anything, so a crash leaves no step half done: `store`
@@ -27,6 +28,8 @@ const PD_NOTE_FILE = "CLUSTER_IN_ETCD";
 /** In the directory of a PD that is one of several hosts. `open` must not load src/pd/membership to learn that. */
 const HOST_FILE = "HOST";
 const GROWN_FILE = "GROWN_BY_UP";
+/** Its folders are the only record of how many stores `start` runs, so no crash can make the two disagree. */
+const EXTRA_STORES_DIR = "extra-stores";
 
 /** Where `start` and `open` keep their data. The directories of store and PD usually lie below `base`. */
 export interface NodeDirs {
@@ -66,6 +69,30 @@ function namesIn(dir: string, pattern: RegExp): string[] {
     // It is new, or the member that opens it says what is wrong with it.
     return [];
   }
+}
+
+/** Returns the directory of an extra store. The folder above it is never moved, so it may be a disk of its own. */
+export function extraStoreDir(dir: string, number: number): string {
+  return join(dir, EXTRA_STORES_DIR, `${number}`, SOLE_STORE);
+}
+
+/** Returns the numbers of the stores that `start` runs in `dir` beside the first, ascending. */
+export function extraStoresIn(dir: string): number[] {
+  const names = dir === "" ? [] : namesIn(join(dir, EXTRA_STORES_DIR), /^([2-9]|[1-9]\d)$/);
+  return names
+    .map(Number)
+    .filter((number) => has(extraStoreDir(dir, number)))
+    .sort((a, b) => a - b);
+}
+
+/** Throws RUTILE:Start:Directory if `dir` has stores that only `start` runs. Each may have the only copy of a key. */
+export function refuseExtraStores(dir: string): void {
+  const count = extraStoresIn(dir).length + 1;
+  if (count === 1) return;
+  const advice =
+    `serve it with rutile start --data-dir ${dir}, and connect to that server; to get a single store again, ` +
+    "add --stores 1 and do what that start says";
+  throw refusal(dir, `${count} stores of rutile start`, advice);
 }
 
 function refusal(dir: string, content: string, advice: string): TikvError {
@@ -158,7 +185,8 @@ export function refuseLostPd({ base, pd, store }: NodeDirs): void {
   // In this order: a first start in another process makes its PD before its store.
   if (dataState("store", store) !== "existing" || !lacksData("pd", pd)) return;
   const what = `${base} holds a store, but the data of its PD is missing from ${pd}`;
-  const rebuild = `if this is the cluster's only store, run rutile ctl pd recover --data-dir ${pd} ${store}`;
+  const all = [store, ...extraStoresIn(base).map((number) => extraStoreDir(base, number))].join(" ");
+  const rebuild = `if the cluster has no store elsewhere, run rutile ctl pd recover --data-dir ${pd} ${all}`;
   throw new TikvError("RUTILE:Engine:Corruption", `${what}; put that folder back or, ${rebuild}`);
 }
 
@@ -196,6 +224,7 @@ export function checkStoreDir(dir: string): void {
 export function checkUpDir(dir: string, hasOtherEtcd = false): void {
   refuseUnfinished(dir);
   refuseHost(join(dir, "pd"));
+  refuseExtraStores(dir);
   if (!has(dir, "pd") && !hasSeveralPds(dir)) {
     refuseMember(dir);
     // Its PD is elsewhere, and a new one would not take it.

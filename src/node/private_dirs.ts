@@ -14,7 +14,7 @@ const STICKY = 0o1000;
 const SETGID = 0o2000;
 /** What Rutile puts into the folders around its engines; see layout.ts. */
 const OWN_NAMES = [
-  /^((pd|store)(-\d+)?|etcd|tls|db|snap)$/,
+  /^((pd|store)(-\d+)?|extra-stores|etcd|tls|db|snap)$/,
   /^(OWNER|RESTORING|GROWN_BY_UP|RUTILE_\w+|online-config\.json|\.(knock|write-probe)-.*)$/,
 ];
 

@@ -1,9 +1,10 @@
 /**
  * All in one: PD and a store in one process. They talk over loopback gRPC, as separate processes
- * would. They share only the environment (log, stop), and the timestamps of direct calls. Start reading here.
+ * would. They share only the environment (log, stop), and the timestamps of direct calls. Further stores are child
+ * processes. Start reading here.
  */
 import { resolve } from "node:path";
-import { hasOwnSecret, type Loaded, type LogOptions, logOptions } from "../base/config/index.js";
+import { followMachine, hasOwnSecret, type Loaded, type LogOptions, logOptions } from "../base/config/index.js";
 import { requireWebAssembly } from "../base/kernel/index.js";
 import { sleep } from "../base/timers/index.js";
 import { checkDemands } from "./demands.js";
@@ -13,6 +14,7 @@ import { openServerIpc } from "./ipc_server.js";
 import { joinedKeyMode, whyNotKeyMode } from "./key_mode.js";
 import {
   dataState,
+  extraStoresIn,
   hasHostFile,
   IN_MEMORY,
   lacksData,
@@ -21,6 +23,8 @@ import {
   nodeDirs,
   refuseLostPd,
 } from "./layout.js";
+import { checkReach, planStores } from "./local/extra_plan.js";
+import { ExtraStores } from "./local/extra_stores.js";
 import { isOnlyStoreDown, missingMajority } from "./local/majority.js";
 import { closeClusterOnce } from "./private_dirs.js";
 import { whileLive } from "./process/early_ports.js";
@@ -48,12 +52,24 @@ function quietLog(config: Loaded<"start">): LogOptions {
   return isQuiet ? { ...log, level: "warn" } : log;
 }
 
-/** Runs PD and a store until a signal. Throws TikvError when it cannot start. */
-export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: RunOptions): Promise<void> {
+/**
+ * Runs PD and `storesCount` stores until a signal; by default, those that the directory has. Throws TikvError when it
+ * cannot start.
+ */
+export async function runStart(
+  config: Loaded<"start">,
+  wanted: NodeDirs,
+  run: RunOptions,
+  storesCount?: number,
+): Promise<void> {
   const log = quietLog(config);
-  const values = { ...config.values, "log.level": log.level };
-  const graceMs = values["server.graceful-shutdown-timeout"];
+  const graceMs = config.values["server.graceful-shutdown-timeout"];
   const env = openRun(config, log, graceMs, run);
+  const inMemory = run.memory || config.values["engine.binding"] === "memory";
+  const dirs = inMemory ? IN_MEMORY : nodeDirs(wanted);
+  const plan = planStores(dirs, storesCount);
+  const values = { ...followMachine(config.values, config.given), "log.level": log.level };
+  const others = plan.length === 0 ? undefined : new ExtraStores(plan, { ...config, values }, env);
   let hasStore = false;
   let store: TikvNode | undefined;
   // Prometheus scrapes both ports, so each series is on one of them. Those of the process are on
@@ -65,8 +81,6 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
     const metrics = hasTwoPorts ? env.metrics.ofRole(showsProcess) : env.metrics;
     return { ...env, metrics, logger: env.logger.fork(), log: { ...env.log, part } };
   };
-  const inMemory = run.memory || values["engine.binding"] === "memory";
-  const dirs = inMemory ? IN_MEMORY : nodeDirs(wanted);
   const states = { pd: dataState("pd", dirs.pd), store: dataState("store", dirs.store) };
   refuseLostSecurity(config, [dirs.pd, dirs.store]);
   checkDemands(config.unmet, states, env.logger);
@@ -88,7 +102,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
     const { agent, ownTso, pd, startBackup } = await startHostNode({ ...config, values }, role, roleEnv("pd"));
     refuseUnfinished(dirs.base);
     // An empty store could get the data from nobody, and PD would still list it once the real one is back.
-    const isSingle = states.pd === "existing" && !isMember(dirs, config);
+    const isSingle = states.pd === "existing" && extraStoresIn(dirs.base).length === 0 && !isMember(dirs, config);
     if (isSingle && lacksData("store", dirs.store) && (await isOnlyStoreDown(pd.advertisedAddress, pd.clientTls))) {
       throw lostStoreError(dirs.store, `start it first, beside rutile pd --data-dir ${dirs.pd}`);
     }
@@ -103,32 +117,42 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
       dataDir: dirs.store,
       pdEndpoints,
       ownTso,
+      others,
     };
     hasStore = true;
+    // All stores stop at the same time, because each may need most of the grace period. PD outlives them.
+    if (others !== undefined) env.shutdown.add("end of the extra stores", () => others.stop());
     store = await startBesidePd(
       roleEnv("store"),
       graceMs,
       (own) => startTikvNode(options, own),
       () => {
         hasStore = false;
-        env.logger.warn(removalText(dirs));
+        env.logger.warn(removalText(dirs, others));
       },
     );
     if (store !== undefined) agent?.setStore(store.address, store.keyMode);
+    await checkReach(plan, pd.advertisedAddress, store);
+    if (others !== undefined) env.shutdown.add("extra stores", async () => others.beginStop());
+    const othersTried = others?.start(pd, { pdEndpoints, first: store });
     // The lock of PD stands for the whole directory only if PD lies in it.
     const isWhole = dirs.base !== "" && resolve(dirs.pd) === resolve(dirs.base, "pd");
     if (isWhole) await openServerIpc(dirs.base, pd.advertisedAddress, hasOwnSecret(config), env);
     startBackup(graceMs);
     rememberSecurity(config, [dirs.pd, dirs.store], env.logger);
     const storePart =
-      store === undefined ? { ...noStoreInfo(pd, dirs.base), warning: removalText(dirs) } : storeInfo(store, dirs.base);
-    const info = { ...pdInfo(pd), ...storePart, ...shownTls(values) };
-    const findLack = () => missingMajority(pd.advertisedAddress, info.store, pd.clientTls);
+      store === undefined
+        ? { ...noStoreInfo(pd, dirs.base), warning: removalText(dirs, others) }
+        : storeInfo(store, dirs.base);
+    const own = { ...pdInfo(pd), ...storePart, ...shownTls(values) };
+    const info = (): ReadyInfo => others?.addTo(own) ?? own;
+    const findLack = async () => others?.whyDown() ?? missingMajority(pd.advertisedAddress, own.store, pd.clientTls);
+    await othersTried;
     const lack = await findLack();
-    if (lack === undefined) return info;
+    if (lack === undefined) return info();
     // The announcement does not wait for the other stores: whoever starts them may be waiting for it.
     void announceLater(info, findLack, env);
-    return { ...info, not_ready: lack };
+    return { ...info(), not_ready: lack };
   });
 }
 
@@ -144,18 +168,22 @@ async function restoreIfSingle(dirs: NodeDirs, config: Loaded<"start">, env: Env
   } else await restoreBeforeStart(dirs, config, env);
 }
 
-function removalText({ pd }: NodeDirs): string {
+function removalText({ pd, store }: NodeDirs, others: ExtraStores | undefined): string {
+  if (others !== undefined && others.count > 0) {
+    const remedy = `--stores has no effect until you move ${store} away and restart, which adds an empty first store`;
+    return `the first store of this host was removed from the cluster, and its other stores continue; ${remedy}`;
+  }
   const text = "the store of this process was removed from the cluster, and PD continues alone";
   return pd === "" ? text : `${text}; rutile pd --data-dir ${pd} runs it too`;
 }
 
 /** Announces `info` once nothing lacks. */
 async function announceLater(
-  info: ReadyInfo,
+  info: () => ReadyInfo,
   findLack: () => Promise<string | undefined>,
   env: Environment,
 ): Promise<void> {
   do await sleep(MAJORITY_POLL_MS);
   while (!env.shutdown.isRunning && (await findLack()) !== undefined);
-  if (!env.shutdown.isRunning) announce(info, env);
+  if (!env.shutdown.isRunning) announce(info(), env);
 }

@@ -43,7 +43,7 @@ import {
   startRaftTransport,
   type TikvListener,
 } from "../store/server/index.js";
-import { listenStatus, type StatusSources } from "../store/status/index.js";
+import { listenStatus, type OtherStores, type StatusSources } from "../store/status/index.js";
 import { KeyLoad, type OpenDeadlockTransport, type RunningStore, startStore } from "../store/storage/index.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { type StoreFacts, storeConfigJson } from "./effective_config.js";
@@ -87,6 +87,8 @@ export interface TikvNodeOptions {
     timestampsAtOnce?(count: number, clusterId: bigint): bigint | undefined;
     newestIssued?(clusterId: bigint): bigint | undefined;
   };
+  /** Its probes and metrics include them. */
+  readonly others?: OtherStores | undefined;
   /** Asked at the stop: whether the store hands its leaders over first. Default: it does. */
   readonly handsOver?: () => boolean;
   /** Serves the store in another way. Then it has no port until listen() is called. */
@@ -94,6 +96,7 @@ export interface TikvNodeOptions {
 }
 
 export interface TikvNode {
+  readonly id: number;
   /** Address that clients connect to. */
   readonly address: string;
   /** Address on which gRPC actually listens. */
@@ -147,7 +150,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
   const facts = { ...addresses, dataDir, pdEndpoints, binding: engine.binding };
   const keyLoad = new KeyLoad({ clock, timers: realTimers, prng: randomPrng() });
   shutdown.add("samples of keys", async () => keyLoad.stop());
-  const openStatus = () => bindStatus(config, { facts, keyLoad, live, running, tls }, env);
+  const openStatus = () => bindStatus(config, { facts, keyLoad, live, others: options.others, running, tls }, env);
   const statusAddress = serve === undefined ? await openStatus() : config["server.status-addr"];
   const pdConfig = {
     endpoints: pdEndpoints,
@@ -217,6 +220,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
   serve?.(store, budget, kernels);
   const warning = store.warning();
   return {
+    id: store.storeId,
     address,
     listenAddress,
     statusAddress,
@@ -381,13 +385,14 @@ interface StatusParts {
   readonly facts: Omit<StoreFacts, "statusAddr" | "advertiseStatusAddr">;
   readonly keyLoad: KeyLoad;
   readonly live: LiveConfig;
+  readonly others: OtherStores | undefined;
   readonly running: { readonly store?: RunningStore };
   readonly tls: NodeTls | undefined;
 }
 
 async function bindStatus(
   config: TikvConfig,
-  { facts, keyLoad, live, running, tls }: StatusParts,
+  { facts, keyLoad, live, others, running, tls }: StatusParts,
   env: Environment,
 ): Promise<string | null> {
   const configured = config["server.status-addr"];
@@ -408,6 +413,7 @@ async function bindStatus(
       isDiskStalled: running.store?.disk.isStalled ?? false,
       isStopping: env.shutdown.isRunning,
     }),
+    others,
     metrics: (names) => env.metrics.scrape(names),
     config: () => storeConfigJson(live.values, { ...facts, ...shown }),
     online: live,

@@ -17,6 +17,7 @@ export { loadProgramKeys } from "./program_keys.js";
 export { followDefaults } from "./raftstore.js";
 export {
   DATA_DIR_DEFAULT,
+  followMachine,
   type Loaded,
   loadConfig,
   ROLE_FIELDS,

@@ -112,8 +112,12 @@ function withImpliedTtl(values: readonly FlagValue[]): readonly FlagValue[] {
 /** Returns a store's values with the defaults that follow other keys or the memory. */
 function filledStore(values: TikvConfig, given: ReadonlySet<string>): TikvConfig {
   const hasTtl = values["storage.enable-ttl"] || values["storage.api-version"] === 2;
-  const followed = followDefaults({ ...values, "storage.enable-ttl": hasTtl }, given);
-  return followThreads(followMemory(followed, given), given);
+  return followMachine(followDefaults({ ...values, "storage.enable-ttl": hasTtl }, given), given);
+}
+
+/** Returns `values` with the defaults lowered to fit the memory and the cores that this process may use now. */
+export function followMachine<V extends TikvConfig>(values: V, given: ReadonlySet<string>): V {
+  return followThreads(followMemory(values, given), given);
 }
 
 function filled<R extends Role>(role: R, { given, values }: Validated<FieldsOf[R]>): Values<FieldsOf[R]> {

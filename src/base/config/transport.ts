@@ -39,10 +39,10 @@ export const TRANSPORT_FIELDS = {
   "server.concurrent-send-snap-limit": int(32, 1, 1024, "Maximum snapshots sent concurrently."),
   "server.concurrent-recv-snap-limit": int(32, 1, 1024, "Maximum snapshots received concurrently."),
   "server.snap-io-max-bytes-per-sec": size(
-    "100MiB",
-    "1KiB",
+    "0B",
+    "0B",
     "1TiB",
-    "Rate limit of all snapshots that are sent, or received, in bytes per second.",
+    "Bytes per second of all snapshots sent, or received; 0B = 100MiB, or unlimited while idle.",
   ),
   "server.snap-max-total-size": size(
     "0B",

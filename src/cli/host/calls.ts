@@ -4,6 +4,7 @@ import { parseAddress } from "../../base/config/index.js";
 import { errorMessage, type Result, ToolError } from "../../base/index.js";
 import { retry } from "../../base/timers/index.js";
 import { type MethodInfo, methodInfo, type rutilepb } from "../../format/pb/index.js";
+import { type GroupedStore, groupOf } from "../../format/region/index.js";
 import { addressOf, type CallFailure, callUnary, openChannel, type PdClient } from "../../pd_client/index.js";
 import { askPd, mustPd, PdRefusal } from "../../tools/import_export/index.js";
 
@@ -16,8 +17,7 @@ export const PATIENCE_MS = 60_000;
 /** An answer that waiting does not change. */
 export class FinalAnswer extends ToolError {}
 
-export interface StoreState {
-  readonly id: number;
+export interface StoreState extends GroupedStore {
   readonly address: string;
   readonly regions: number;
 }
@@ -69,7 +69,7 @@ export function retireHosts(pd: PdClient, ids: string[], limitMs: number): Promi
 
 interface StoresAnswer {
   readonly stores: readonly {
-    readonly store: { readonly id: number; readonly address: string; readonly state_name: string };
+    readonly store: GroupedStore & { readonly address: string; readonly state_name: string };
     readonly status: { readonly region_count?: number };
   }[];
 }
@@ -83,12 +83,21 @@ export async function storesOf(pd: PdClient, areRemoved = false): Promise<StoreS
     .map((it) => ({
       id: it.store.id,
       address: it.store.address,
+      labels: it.store.labels,
       regions: it.status.region_count ?? 0,
     }));
 }
 
-/** A host without a store has no address for it, and neither has a store that has lost its own. */
-export function hasStoreAt(hosts: readonly Pick<rutilepb.HostRecord, "storeAddress">[], address: string): boolean {
+/**
+ * Returns whether one of the hosts runs the store. `known` includes removed stores, because the others outlive a first
+ * store that was removed. A host without a store has no address for it, and neither has a store that has lost its own.
+ */
+export function runsStore(
+  hosts: readonly Pick<rutilepb.HostRecord, "storeAddress">[],
+  known: readonly StoreState[],
+  store: StoreState,
+): boolean {
+  const { address } = known.find(({ id }) => id === groupOf(store)) ?? store;
   return address !== "" && hosts.some(({ storeAddress }) => storeAddress === address);
 }
 

@@ -25,7 +25,7 @@ export function addHostCommands(ctl: Command, context: CtlContext): void {
   const host = ctl.command("host").description("removes hosts, and recovers from the loss of several");
   host
     .command("remove")
-    .description("retires a live or dead host with its store, its PD and its etcd member")
+    .description("retires a live or dead host with its stores, its PD and its etcd member")
     .argument(
       "<address>",
       "the host's name, its IP address or the name of its PD; add PD's " +

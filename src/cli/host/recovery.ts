@@ -1,7 +1,7 @@
 /** The steps of `ctl host recover`: all hosts are asked; then PD, the Regions and the roster go on without the lost. */
 import { aliveText, ToolError } from "../../base/index.js";
 import type { rutilepb } from "../../format/pb/index.js";
-import { hasStoreAt, hostPartOf, type StoreState } from "./calls.js";
+import { hostPartOf, runsStore, type StoreState } from "./calls.js";
 
 type Loss = rutilepb.RecoverHostsResponse;
 
@@ -69,14 +69,16 @@ async function giveUpStores(
 ): Promise<{ ranges: readonly string[]; hadBegun: boolean }> {
   const isOn = (hosts: readonly rutilepb.HostRecord[], address: string): boolean =>
     hosts.some((host) => hostPartOf(host.address) === hostPartOf(address));
-  const isLost = ({ address }: StoreState): boolean =>
-    hasStoreAt(lost, address) || (isOn(lost, address) && !isOn(survivors, address));
-  const stores = (await tools.stores(false)).filter(isLost);
+  const [present, removed] = [await tools.stores(false), await tools.stores(true)];
+  const known = [...present, ...removed];
+  const isLost = (store: StoreState): boolean =>
+    runsStore(lost, known, store) || (isOn(lost, store.address) && !isOn(survivors, store.address));
+  const stores = present.filter(isLost);
   const hadBegun = lost.some(
-    (host) => host.storeAddress !== "" && !stores.some(({ address }) => hasStoreAt([host], address)),
+    ({ storeAddress }) => storeAddress !== "" && !stores.some(({ address }) => address === storeAddress),
   );
   // PD buries the stores first, so a run that was cut off may have left Regions without a majority.
-  const ids = [...stores, ...(hadBegun ? await tools.stores(true) : [])].map(({ id }) => id);
+  const ids = [...stores, ...(hadBegun ? removed : [])].map(({ id }) => id);
   return { ranges: ids.length === 0 ? [] : await tools.giveUpStores(ids, isDryRun), hadBegun };
 }
 

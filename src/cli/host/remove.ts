@@ -11,17 +11,16 @@ import type { CtlContext } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 import {
   askToLeave,
-  hasStoreAt,
   hostPartOf,
   PATIENCE_MS,
   patiently,
   retireHosts,
+  runsStore,
   type StoreState,
   storesOf,
 } from "./calls.js";
 
-async function retireStore(context: CtlContext, pd: PdClient, { id }: StoreState, waitMs: number): Promise<void> {
-  await patiently(PATIENCE_MS, () => askPd(pd, "DELETE", `store/${id}?shrink=true`));
+async function awaitEmpty(context: CtlContext, pd: PdClient, { id }: StoreState, waitMs: number): Promise<void> {
   context.note(`Waiting until store ${id} has given up its replicas.`);
   await patiently(waitMs, async () => {
     const left = (await storesOf(pd)).find((store) => store.id === id);
@@ -47,23 +46,28 @@ export async function removeHost(context: CtlContext, pd: PdClient, given: strin
   const meant = byAddress.length > 0 ? byAddress : roster.filter(({ name }) => name === named);
   const hosts = meant.filter(({ state }) => state !== "removed");
   const allStores = await patiently(PATIENCE_MS, () => storesOf(pd));
-  const stores = allStores.filter(({ address }) => isNamed(address) || hasStoreAt(hosts, address));
+  const known = [...allStores, ...(await patiently(PATIENCE_MS, () => storesOf(pd, true)))];
+  const stores = allStores.filter((store) => isNamed(store.address) || runsStore(hosts, known, store));
   const pds = roster.length > 0 ? [] : members.filter(({ clientUrls: [url = ""] }) => isNamed(addressOf(url) ?? url));
   if (hosts.length + stores.length + pds.length === 0) {
     if (meant.length > 0) return [{ role: "host", address: named, state: "removed" }];
-    const known = [...roster.filter(({ state }) => state !== "removed"), ...allStores].map((it) =>
+    const names = [...roster.filter(({ state }) => state !== "removed"), ...allStores].map((it) =>
       hostPartOf(it.address),
     );
-    throw new ToolError(`the cluster has no host ${named}; it has ${[...new Set(known)].join(", ")}`);
+    throw new ToolError(`the cluster has no host ${named}; it has ${[...new Set(names)].join(", ")}`);
   }
 
   const ids = hosts.map(({ id }) => id);
   await patiently(PATIENCE_MS, () => askToLeave(pd, ids, true));
+  // Judged alone, each store would count on the others to take its replicas.
+  const together = `shrink=true${stores.map(({ id }) => `&with=${id}`).join("")}`;
   for (const { id } of stores)
-    await patiently(PATIENCE_MS, () => askPd(pd, "DELETE", `store/${id}?shrink=true&check=true`));
+    await patiently(PATIENCE_MS, () => askPd(pd, "DELETE", `store/${id}?${together}&check=true`));
   // PD refuses this for a member that runs, so it comes ahead of what cannot be undone.
   for (const { name } of pds) await askPd(pd, "DELETE", `members/name/${encodeURIComponent(name)}`);
-  for (const store of stores) await retireStore(context, pd, store, waitMs);
+  // All begin to leave at once, or each would pass its replicas to the next store of this host.
+  for (const { id } of stores) await patiently(PATIENCE_MS, () => askPd(pd, "DELETE", `store/${id}?${together}`));
+  for (const store of stores) await awaitEmpty(context, pd, store, waitMs);
   await retireHosts(pd, ids, waitMs);
   const row = (role: string, address: string | undefined): Row => ({
     role,

@@ -7,5 +7,6 @@ export * from "./proto.js";
 export * from "./recovery.js";
 export * from "./region.js";
 export * from "./spans.js";
+export * from "./store_groups.js";
 export * from "./store_names.js";
 export * from "./write_id.js";

@@ -5,10 +5,10 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, extname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { withoutKeyVariables } from "../../base/config/index.js";
+import { type Variables, withoutKeyVariables } from "../../base/config/index.js";
 import { TikvError } from "../../base/index.js";
 import { nodeOptionsText, ownNodeOptions } from "../../base/os/index.js";
 import { startTimer } from "../../base/timers/index.js";
@@ -29,6 +29,8 @@ export interface ChildOptions {
   readonly name: string;
   /** The command line after `rutile`, without the flags that this class adds. */
   readonly args: readonly string[];
+  /** Variables that set keys. Those of this process are not passed on. */
+  readonly keyVariables?: Variables;
   /** Existing directory for the ready file. */
   readonly runDir: string;
   /** Takes each line of stderr. */
@@ -59,7 +61,7 @@ export class ChildServer {
   private isSuspended = false;
 
   /** Starts the process. Errs with RUTILE:Start:Child when the system refuses. */
-  constructor({ args, name, onLine, runDir }: ChildOptions) {
+  constructor({ args, keyVariables, name, onLine, runDir }: ChildOptions) {
     this.name = name;
     this.readyFile = join(runDir, `${name}.ready.json`);
     // The file of an earlier process must not be taken for this one's.
@@ -69,8 +71,8 @@ export class ChildServer {
     this.process = spawn(process.execPath, line, {
       detached: true,
       windowsHide: true,
-      // Its keys are in its file. A variable would win over that, and give all members the same value.
-      env: { ...withoutKeyVariables(process.env), NODE_OPTIONS },
+      // An inherited variable would win over its file, and give all members the same value.
+      env: { ...withoutKeyVariables(process.env), ...keyVariables, NODE_OPTIONS },
       stdio: ["pipe", "ignore", "pipe"],
     });
     if (this.process.pid === undefined) {
@@ -113,6 +115,11 @@ export class ChildServer {
     return this._lastLines;
   }
 
+  /** Its last line of output. After a failure, that says what is wrong. */
+  get lastWords(): string {
+    return this._lastLines.at(-1)?.replace(/^rutile: /, "") ?? "it printed nothing";
+  }
+
   /**
    * Resolves with the content of the ready file. Errs with RUTILE:Start:Child if the process ends
    * before, or with RUTILE:Store:Tombstone if it was removed.
@@ -127,8 +134,7 @@ export class ChildServer {
 
   /** Returns the error to report if the process ended before it was ready. */
   startError(exit: ChildExit): TikvError {
-    const last = this._lastLines.at(-1)?.replace(/^rutile: /, "") ?? "it printed nothing";
-    const text = `${this.name} ended before the cluster was ready (${exitText(exit)}): ${last}`;
+    const text = `${this.name} ended before the cluster was ready (${exitText(exit)}): ${this.lastWords}`;
     return new TikvError(this.wasRemoved ? "RUTILE:Store:Tombstone" : "RUTILE:Start:Child", text);
   }
 
@@ -141,7 +147,8 @@ export class ChildServer {
     }
   }
 
-  private signal(signal: NodeJS.Signals): void {
+  /** Does nothing once it has ended. */
+  signal(signal: NodeJS.Signals): void {
     if (this._exit === undefined) this.process.kill(signal);
   }
 
@@ -165,6 +172,12 @@ export class ChildServer {
     timer.stop();
     return exit;
   }
+}
+
+/** "rutile.log" → "rutile.store-1.log", because two processes must not write to the same file. */
+export function memberFile(path: string, name: string): string {
+  const suffix = extname(path);
+  return `${path.slice(0, path.length - suffix.length)}.${name}${suffix}`;
 }
 
 /** Returns "exit code 1" or "signal SIGKILL". */

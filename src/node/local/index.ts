@@ -2,8 +2,8 @@
 export type { CertificatePaths } from "../certificate_folder.js";
 export type { RunOptions } from "../process/environment.js";
 export { type ChildExit, ChildServer, exitText } from "./child.js";
+export { CHOSEN_KEYS } from "./inherited_keys.js";
 export {
-  CHOSEN_KEYS,
   LocalCluster,
   type LocalClusterHooks,
   type LocalClusterOptions,

@@ -4,21 +4,15 @@
  */
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { extname, join, resolve } from "node:path";
-import {
-  type Loaded,
-  MEMBERSHIP_FIELDS,
-  PD_FIELDS,
-  printGiven,
-  TIKV_FIELDS,
-  tlsPaths,
-} from "../../base/config/index.js";
+import { join, resolve } from "node:path";
+import { type Loaded, PD_FIELDS, printGiven, TIKV_FIELDS, tlsPaths } from "../../base/config/index.js";
 import { assert, TikvError } from "../../base/index.js";
 import { LOOPBACK } from "../../rpc/net/index.js";
 import { claimUpStoreDir, ETCD_NAME, soleStoreIndex, storeName } from "../layout.js";
 import type { ReadyInfo } from "../process/ready_file.js";
 import { isRemoval } from "../process/removal.js";
-import { type ChildExit, ChildServer } from "./child.js";
+import { type ChildExit, ChildServer, memberFile } from "./child.js";
+import { inheritedKeys } from "./inherited_keys.js";
 
 /**
  * Milliseconds that a store's process may take to end, after it has drained requests for
@@ -79,24 +73,6 @@ export interface LocalStore {
   readonly ready: ReadyInfo;
 }
 
-/**
- * Keys that need a different value for each member; their values in a configuration file are
- * ignored.
- */
-export const CHOSEN_KEYS: ReadonlySet<string> = new Set([
-  "name",
-  "data-dir",
-  "client-urls",
-  "advertise-client-urls",
-  "pd.endpoints",
-  "storage.data-dir",
-  "server.addr",
-  "server.advertise-addr",
-  "server.status-addr",
-  "server.advertise-status-addr",
-  "server.host",
-  ...Object.keys(MEMBERSHIP_FIELDS),
-]);
 /** Replicas of a region unless the configuration sets another number, as in PD. */
 const MAX_REPLICAS_DEFAULT = 3;
 
@@ -119,16 +95,7 @@ export class LocalCluster {
 
   private writeConfig(dir: string): void {
     const { config, stores } = this.options;
-    const given = new Set([...config.given].filter((key) => !CHOSEN_KEYS.has(key)));
-    const chosen = { values: { ...config.values }, given };
-    const tls = tlsPaths(config.values);
-    if (tls !== undefined) {
-      // PD and stores name this key differently.
-      for (const key of ["security.ca-path", "security.cacert-path"] as const) {
-        chosen.values[key] = tls.files.ca;
-        given.add(key);
-      }
-    }
+    const chosen = inheritedKeys(config);
     const replicas = Math.min(MAX_REPLICAS_DEFAULT, stores);
     const isGiven = config.given.has("replication.max-replicas");
     const pd = printGiven(PD_FIELDS, chosen);
@@ -326,10 +293,4 @@ function configFile(role: "pd" | "store"): string {
 
 async function stopped(child: ChildServer, graceMs: number): Promise<ChildExit> {
   return child.exit === undefined ? child.stop(graceMs) : { code: 0, signal: null };
-}
-
-/** "rutile.log" → "rutile.store-1.log", because two processes must not write to the same file. */
-function memberFile(path: string, name: string): string {
-  const suffix = extname(path);
-  return `${path.slice(0, path.length - suffix.length)}.${name}${suffix}`;
 }

@@ -20,6 +20,8 @@ export interface ReadyInfo {
    * Where the store's gRPC listens; differs from `store` behind a proxy or with port forwarding.
    */
   readonly listen: string | null;
+  /** Present with --stores: the other stores that run. */
+  readonly extra_stores?: readonly { readonly name: string; readonly store: string; readonly status: string | null }[];
   /** Empty with --memory. */
   readonly data_dir: string;
   readonly engine: string | null;
@@ -29,9 +31,9 @@ export interface ReadyInfo {
   readonly key_mode?: "V1TTL" | "V2";
   /** With TLS: the files with which clients of this machine can connect; none if a variable gave the secret. */
   readonly tls?: Partial<CertificatePaths> & { readonly secretFile?: string };
-  /** Present when the store serves requests but refuses writes, or was removed. */
+  /** Present when the store serves requests but refuses writes, or was removed, and while --stores removes stores. */
   readonly warning?: string;
-  /** Present if the process runs, but a Region lacks its majority or, with `up`, its leader or voters. */
+  /** Present while an extra store is down, or a Region lacks its majority or, with `up`, its leader or voters. */
   readonly not_ready?: string;
 }
 

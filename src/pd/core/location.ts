@@ -17,7 +17,8 @@ export function labelValue(store: StoreInfo, key: string): string {
 /** Placement compares stores for each Region, so an address is parsed once. */
 const hosts = new WeakMap<StoreDescriptor, string>();
 
-function hostOfStore({ meta }: StoreInfo): string {
+/** Returns the host of the store's address. */
+export function hostOfStore({ meta }: StoreInfo): string {
   let host = hosts.get(meta);
   if (host === undefined) {
     host = meta.address === "" ? `store ${meta.id}` : hostOf(meta.address);

@@ -231,19 +231,23 @@ export interface Removal {
   readonly physicallyDestroyed?: boolean;
   /** Replicas that no other store can take are dropped. */
   readonly shrinks?: boolean;
+  /** Stores that will leave with it, and so can take none of its replicas. */
+  readonly fellows?: readonly number[];
 }
 
 /**
  * Returns the store as being removed, or why it must stay: fewer stores than replicas would be
  * left, or with `shrinks` none. Otherwise a store whose data is destroyed may always leave; for a store
- * that is being removed already only `physicallyDestroyed` is noted.
+ * that is being removed already only `physicallyDestroyed` is noted. Stores may share a host,
+ * so `isReplaceable` has the last word on whether enough are left.
  * Source: pd server/cluster/cluster.go RemoveStore.
  */
 export function removedStore(
   id: number,
   stores: readonly StoreInfo[],
   maxReplicas: number,
-  { physicallyDestroyed = false, shrinks = false }: Removal,
+  { physicallyDestroyed = false, shrinks = false, fellows = [] }: Removal,
+  isReplaceable: (store: StoreInfo) => boolean,
 ): StoreInfo | Refusal {
   const store = stores.find(({ meta }) => meta.id === id);
   if (store === undefined) return { kind: "unknown", message: `store ${id} not found` };
@@ -251,17 +255,18 @@ export function removedStore(
     return { kind: "tombstone", message: `The store ${id} has been removed` };
   }
   const up = stores.filter(({ meta }) => meta.state === STORE_STATE.up && !isRemoved(meta));
-  if (shrinks && up.every((other) => other === store)) {
+  if (shrinks && up.every((other) => other === store || fellows.includes(other.meta.id))) {
     const message =
       `can not remove store ${id}: it is the last store, and all data would go with it; ` +
       `add another store before store ${id} leaves`;
     return { kind: "conflict", message };
   }
   const leaves = store.meta.state === STORE_STATE.up;
-  if (leaves && !shrinks && !physicallyDestroyed && up.length - 1 < maxReplicas) {
+  if (leaves && !shrinks && !physicallyDestroyed && !isReplaceable(store)) {
+    const stock = up.length > maxReplicas ? "a host holds one at most" : `${up.length} up, ${maxReplicas} replicas`;
     const message =
-      `can not remove store ${id} since there are no extra up store to store the replica: ${up.length} up, ` +
-      `${maxReplicas} replicas; add a store first, or continue with fewer replicas: ${wayOut(id)}`;
+      `can not remove store ${id} since there are no extra up store to store the replica: ${stock}; ` +
+      `add a store first, or continue with fewer replicas: ${wayOut(id)}`;
     return { kind: "conflict", message };
   }
   const meta = {

@@ -5,7 +5,7 @@ import { type HostHooks, statusError } from "../index.js";
 import type { HostAgent } from "./agent.js";
 import type { RosterKeeper } from "./keeper.js";
 import type { HostDeps, HostPorts } from "./ports.js";
-import { present, removeCommand } from "./rules/roster.js";
+import { hasMachinePerHost, present, removeCommand } from "./rules/roster.js";
 import { meetingToPb, reportFromPb, rosterToPb, verdictFromPb, verdictToPb } from "./wire.js";
 
 const POLL_MS = 100;
@@ -77,6 +77,7 @@ export function hostHooks(
       const { host, roster, soleList } = agent.report();
       return { epoch: roster.epoch, soleAddress: soleList === undefined ? "" : host.address };
     },
+    hasMachinePerHost: () => hasMachinePerHost(agent.report().roster),
     mayLead: () => agent.mayLead(),
     facts: (patience) => agent.facts(patience),
     meetAll: () => agent.meetAll(),

@@ -1,11 +1,10 @@
 /** The ports of a host on a real machine. */
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
-import { connect } from "node:net";
 import { join } from "node:path";
 import { fallbackTo } from "../../base/index.js";
-import { sleep, withDeadline } from "../../base/timers/index.js";
-import { type ClientTls, socketAddress } from "../../rpc/tls/index.js";
+import { sleep } from "../../base/timers/index.js";
+import { type ClientTls, connects } from "../../rpc/tls/index.js";
 import { writeClusterNote } from "../index.js";
 import { readDatabase, readMembers } from "./etcd/database.js";
 import { EtcdLauncher } from "./etcd/launcher.js";
@@ -31,17 +30,6 @@ function diskOf(dir: string): HostDisk {
   };
 }
 
-function connects(address: string, signal: AbortSignal): Promise<boolean> {
-  return new Promise<boolean>((resolve) => {
-    const socket = connect({ ...socketAddress(address), signal });
-    socket.on("error", () => resolve(false));
-    socket.on("connect", () => {
-      socket.destroy();
-      resolve(true);
-    });
-  });
-}
-
 function networkOf(tls: ClientTls | undefined): HostNetwork {
   const meetings = new Meetings(tls);
   return {
@@ -50,7 +38,7 @@ function networkOf(tls: ClientTls | undefined): HostNetwork {
     close: () => meetings.close(),
     reaches: (role, address, timeoutMs) =>
       (role === "store"
-        ? withDeadline(timeoutMs, (signal) => connects(address, signal))
+        ? connects(address, timeoutMs)
         : askPeer(address, tls, timeoutMs).then((answer) => answer !== undefined)
       ).catch(fallbackTo(false)),
   };

@@ -27,6 +27,8 @@ export interface BuildOptions {
    * is off, and the leader goes to a store that is drained or slow if no other one is left.
    */
   readonly isOnlyWay?: boolean;
+  /** The operator only adds a learner, and ends before that has its data. */
+  readonly endsBeforeCopy?: true;
   readonly details?: Readonly<Record<string, string>>;
 }
 
@@ -173,7 +175,7 @@ function simpleSteps(
   }
   for (const peer of diff.add) {
     const step = { storeId: peer.storeId, peerId: peer.id };
-    state.steps.push({ kind: "add_learner", ...step });
+    state.steps.push({ kind: "add_learner", ...step, ...(options.endsBeforeCopy && { endsBeforeCopy: true }) });
     if (!isLearner(peer)) state.steps.push({ kind: "promote_learner", ...step });
     state.kinds.add("region");
     removeNext();

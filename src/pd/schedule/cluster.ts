@@ -12,6 +12,8 @@ export interface ScheduleCluster {
   readonly config: ScheduleConfig;
   readonly prng: Prng;
   readonly placement: Placement;
+  /** Whether it is a cluster of `rutile start` in which no two hosts share the name in their addresses (hosts.ts). */
+  readonly hasMachinePerHost: boolean;
   /** Monotonic milliseconds; ages of stores and operators are counted on them. */
   nowMs(): number;
   /** Returns an unused id; undefined while none is available (ask again later). */

@@ -15,7 +15,7 @@ import type { OpStep } from "./steps.js";
 export const LEAVE_JOINT_STATE = "leave-joint-state";
 
 /** The options that every function here takes besides its own arguments. */
-export type OperatorInfo = Pick<BuildOptions, "desc" | "kind" | "isUrgent" | "details" | "leader">;
+export type OperatorInfo = Pick<BuildOptions, "desc" | "kind" | "isUrgent" | "endsBeforeCopy" | "details" | "leader">;
 
 function targetOf(peers: readonly PeerInfo[]): TargetPeer[] {
   return peers.map((peer) => ({

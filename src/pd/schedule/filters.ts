@@ -33,6 +33,7 @@ export type Refusal =
   | "pause-leader-transfer"
   | "reject-leader"
   | "rule"
+  | "same-host"
   | "isolation";
 
 /** What filters need. */
@@ -104,7 +105,8 @@ export function regionTargetLasting({ cluster }: FilterContext, store: StoreInfo
 export function scatterTarget(context: FilterContext, store: StoreInfo): Refusal | undefined {
   const lasting = regionTargetLasting(context, store);
   if (lasting !== undefined) return lasting;
-  if (isDisconnected(store, context.cluster.nowMs())) return "disconnected";
+  // A rebuilt PD knows a store by its id alone until that registers, so it may be on any host.
+  if (store.meta.address === "" || isDisconnected(store, context.cluster.nowMs())) return "disconnected";
   return store.stats?.isBusy ? "busy" : undefined;
 }
 

@@ -12,12 +12,16 @@ const THRESHOLDS = {
   read: { bytes: 8 * 1024, keys: 128 },
   write: { bytes: 1024, keys: 32 },
 } as const;
+/** A hot region cools only below this share of them. Otherwise two schedulers would take turns with one at the edge. */
+const COOL_SHARE = 0.75;
 /** A region that has not reported for so long is forgotten; reports come every minute. */
 const STALE_MS = 3 * 60_000;
 /** A report about less time changes the rates only in part. */
 const WHOLE_SECONDS = 60;
 /** Reports about less time come because something changed, and say little about how long it is hot. */
 const COUNTED_SECONDS = 10;
+/** Moves go by the mean load of about so long, because the load of a single minute is mostly chance. */
+const WEIGHED_SECONDS = 600;
 /** Regions remembered for each flow; more are not hot. */
 const REGIONS_MAX = 10_000;
 
@@ -26,11 +30,20 @@ export interface HotRegion {
   /** Per second. */
   readonly bytes: number;
   readonly keys: number;
+  /** Its mean load, in multiples of what makes a region hot, so that reads and writes can be added. */
+  readonly weight: number;
+  /** The time that this mean covers. It begins anew with a split or a merge. */
+  readonly weighedSeconds: number;
   /** In how many reports in a row it was hot. */
   readonly degree: number;
   readonly atMs: number;
   /** Since when its leader is where it is. */
   readonly ledSinceMs: number;
+}
+
+/** Returns a moving mean in which `now` has this share. */
+function towards(before: number | undefined, now: number, share: number): number {
+  return before === undefined ? now : before + (now - before) * Math.min(1, share);
 }
 
 export class HotRegions {
@@ -65,17 +78,28 @@ export class HotRegions {
   private note(flow: Flow, region: RegionInfo, rates: readonly [number, number], seconds: number, atMs: number): void {
     const { id } = region.meta;
     const known = this.hot[flow].get(id);
-    const share = Math.min(1, seconds / WHOLE_SECONDS);
-    const mean = (now: number, before = now): number => before + (now - before) * share;
-    const [bytes, keys] = [mean(rates[0], known?.bytes), mean(rates[1], known?.keys)];
+    // A new leader has served nothing yet, and its first report covers the time in which it followed.
+    if (known !== undefined && known.region.stats.term !== region.stats.term) {
+      this.hot[flow].set(id, { ...known, region, atMs, ledSinceMs: atMs });
+      return;
+    }
+    const share = seconds / WHOLE_SECONDS;
+    const [bytes, keys] = [towards(known?.bytes, rates[0], share), towards(known?.keys, rates[1], share)];
     const least = THRESHOLDS[flow];
     this.hot[flow].delete(id);
     const isFull = known === undefined && this.hot[flow].size >= REGIONS_MAX;
-    if (isFull || (bytes < least.bytes && keys < least.keys)) return;
-    const isSameLeader = known?.region.leader?.id === region.leader?.id;
-    const ledSinceMs = known !== undefined && isSameLeader ? known.ledSinceMs : atMs;
+    const heat = Math.max(bytes / least.bytes, keys / least.keys);
+    if (isFull || heat < (known === undefined ? 1 : COOL_SHARE)) return;
+    const ledSinceMs = known?.ledSinceMs ?? atMs;
     const isCounted = known === undefined || seconds >= COUNTED_SECONDS;
     const degree = (known?.degree ?? 0) + (isCounted ? 1 : 0);
-    this.hot[flow].set(id, { region, bytes, keys, degree, atMs, ledSinceMs });
+    const earlier = known?.region.meta.version === region.meta.version ? known.weighedSeconds : 0;
+    const weighedSeconds = Math.min(WEIGHED_SECONDS, earlier + seconds);
+    const weight = towards(
+      known?.weight,
+      rates[0] / least.bytes + rates[1] / least.keys,
+      seconds / Math.max(WHOLE_SECONDS, weighedSeconds),
+    );
+    this.hot[flow].set(id, { region, bytes, keys, weight, weighedSeconds, degree, atMs, ledSinceMs });
   }
 }

@@ -6,6 +6,7 @@ export { SCHEDULE_DEFAULTS, type ScheduleConfig } from "./config.js";
 export { Coordinator } from "./coordinator.js";
 export * from "./create_operator.js";
 export type { FilterContext } from "./filters.js";
+export { countHosts, isReplaceable } from "./hosts.js";
 export type { Flow, HotRegion } from "./hot_regions.js";
 export { mergeRegionsOperator } from "./merge/create.js";
 export { ScheduleMetrics } from "./metrics.js";

@@ -1,7 +1,8 @@
 /** Where replicas and leaders may be, by placement rules or by `replication.*`. PURE. */
 import type { PeerInfo } from "../../format/region/index.js";
-import { distinctScore, type Id, type RegionInfo, type StoreInfo, storePeer, voters } from "../core/index.js";
+import { distinctScore, type Id, type RegionInfo, type StoreInfo, storeIds, storePeer, voters } from "../core/index.js";
 import { breaksIsolation, type FilterContext } from "./filters.js";
+import { hostAdmitsMove, isBarredFromRest } from "./hosts.js";
 import { fitRegion, isPlaced, type ReplicaRule, ruleAllows, rulesFor } from "./placement.js";
 
 /** What the stores of some replicas must be like. */
@@ -38,6 +39,8 @@ export function constraintsBeside(
  */
 export function fitsConstraints(context: FilterContext, region: RegionInfo, from: StoreInfo, to: StoreInfo): boolean {
   if (storePeer(region.meta, to.meta.id) !== undefined) return false;
+  const move = { from: from.meta.id, to: to.meta.id };
+  if (!hostAdmitsMove(context.cluster, region.meta, storeIds(region.meta), move)) return false;
   const found = constraintsBeside(context, region, from.meta.id);
   if (found === undefined || !found.place.allows(to)) return false;
   const { place } = found;
@@ -71,8 +74,13 @@ export function isHeldAtOneVoter(context: FilterContext, region: RegionInfo): bo
   return voters(region.meta).length === 1 && wantedVoters(context, region) >= 3;
 }
 
-/** Returns whether a region has all its replicas, in their roles, and none too many. */
+/** Returns whether a region has all its replicas, or all that its hosts allow, in their roles, and none too many. */
 export function isReplicated(context: FilterContext, region: RegionInfo): boolean {
-  if (isHeldAtOneVoter(context, region)) return false;
-  return isPlaced(fitRegion(context, region, rulesFor(context.cluster, region.meta)));
+  const { cluster } = context;
+  // With two learners, it waits for their votes.
+  if (isHeldAtOneVoter(context, region)) return region.meta.peers.length < 3 && isBarredFromRest(cluster, region.meta);
+  const fit = fitRegion(context, region, rulesFor(cluster, region.meta));
+  if (isPlaced(fit)) return true;
+  const hasRoles = fit.orphans.length === 0 && fit.fits.every(({ misplaced }) => misplaced.length === 0);
+  return hasRoles && isBarredFromRest(cluster, region.meta);
 }

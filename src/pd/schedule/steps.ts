@@ -25,7 +25,12 @@ import { type MergeStep, mergeConfVer, mergeFinished, mergeProblem } from "./mer
 import { CHANGE_TYPE, type OrderBody } from "./order.js";
 
 export type OpStep =
-  | ({ readonly kind: "add_learner" | "add_peer" | "promote_learner" | "demote_voter" } & StepPeer)
+  | ({ readonly kind: "add_peer" | "promote_learner" | "demote_voter" } & StepPeer)
+  | ({
+      readonly kind: "add_learner";
+      /** The step is done once the learner is a member, and its copy goes on without an operator. */
+      readonly endsBeforeCopy?: true;
+    } & StepPeer)
   | ({ readonly kind: "remove_peer"; readonly isDownStore: boolean } & StepPeer)
   | {
       readonly kind: "transfer_leader";
@@ -112,7 +117,7 @@ export function stepFinished(step: OpStep, region: RegionInfo): boolean {
     case "add_learner": {
       const peer = storePeer(meta, step.storeId);
       const added = peer?.id === step.peerId && isLearner(peer);
-      return added && !isPending(region, peer.id) && !isDown(region, peer.id);
+      return added && (step.endsBeforeCopy ?? (!isPending(region, peer.id) && !isDown(region, peer.id)));
     }
     case "add_peer": {
       const peer = storeVoter(meta, step.storeId);

@@ -42,6 +42,8 @@ import {
 } from "../core/index.js";
 import {
   type Coordinator,
+  countHosts,
+  isReplaceable,
   type OrderSink,
   type Placement,
   type ScheduleConfig,
@@ -116,6 +118,8 @@ export interface ClusterDeps {
   readonly meetHosts?: MeetHosts | undefined;
   /** Whether the only store of the cluster runs in this process. */
   readonly isAloneWithStore?: () => boolean;
+  /** See `ScheduleCluster`. It is asked once a second. Default: false. */
+  readonly hasMachinePerHost?: (() => boolean) | undefined;
 }
 
 export type BootstrapOutcome =
@@ -213,6 +217,11 @@ export class RaftCluster {
   /** The configuration in effect. */
   get config(): ScheduleConfig {
     return this.scheduling.config;
+  }
+
+  /** Returns how many replicas of the region these stores can hold, at one for each host. */
+  countHosts(region: Region, stores: readonly StoreInfo[]): number {
+    return countHosts(this.scheduling, region, stores);
   }
 
   get bootstrapped(): boolean {
@@ -315,10 +324,12 @@ export class RaftCluster {
       this.save([ended]).catch(rethrowAssertion);
     }
     if (!this.bootstrapped) return;
+    const nowMs = this.deps.clock.monotonicMs();
+    const checksStores = nowMs >= this.nextStoreCheckMs;
+    if (checksStores) this.scheduling.hasMachinePerHost = this.deps.hasMachinePerHost?.() ?? false;
     this.coordinator.tick();
     this.recovery.tick();
-    const nowMs = this.deps.clock.monotonicMs();
-    if (nowMs < this.nextStoreCheckMs) return;
+    if (!checksStores) return;
     this.nextStoreCheckMs = nowMs + CHECK_STORES_MS;
     this.buryEmptyStores();
   }
@@ -328,13 +339,15 @@ export class RaftCluster {
    * With `isCheck` it only answers.
    */
   async removeStore(id: number, removal: Removal & { readonly isCheck?: boolean } = {}): Promise<Refusal | undefined> {
-    const { isCheck = false, physicallyDestroyed = false, shrinks = false } = removal;
+    const { isCheck = false, physicallyDestroyed = false, shrinks = false, fellows = [] } = removal;
     const running = shrinks ? await this.registry.runningAmong(this.basic.getStores()) : undefined;
-    const next = removedStore(id, this.basic.getStores(), this.config.maxReplicas, removal);
+    const next = removedStore(id, this.basic.getStores(), this.config.maxReplicas, removal, (store) =>
+      isReplaceable(this.scheduling, store),
+    );
     if ("message" in next) return shrinks && next.kind === "tombstone" ? undefined : next;
     const { shrinking } = this.basic;
     const begins = running !== undefined && !shrinking.has(id);
-    const wrong = begins ? this.checkShrink(id, running) : undefined;
+    const wrong = begins ? this.checkShrink(id, running, fellows) : undefined;
     if (wrong !== undefined || isCheck) return wrong;
     const fields = { store_id: id, physically_destroyed: physicallyDestroyed };
     this.deps.logger.warn("store is being removed", { ...fields, ...(shrinks && { shrinks }) });
@@ -447,8 +460,8 @@ export class RaftCluster {
   }
 
   /** Returns why a store cannot leave without a replacement, or undefined. */
-  private checkShrink(id: number, running: ReadonlySet<number>): Refusal | undefined {
-    const problem = shrinkProblem(this.coordinator.operators.context, id, (at) => running.has(at));
+  private checkShrink(id: number, running: ReadonlySet<number>, fellows: readonly number[]): Refusal | undefined {
+    const problem = shrinkProblem(this.coordinator.operators.context, id, (at) => running.has(at), fellows);
     const cannot = `can not remove store ${id}`;
     if (problem !== undefined) return { kind: "conflict", message: `${cannot}: ${problem}` };
     if (this.knowsAllRegions()) return undefined;

@@ -32,6 +32,8 @@ export interface HostHooks {
   facts(patience: number): Promise<readonly HostFacts[]>;
   readonly meetAll: MeetHosts;
   readonly timeline: () => HostsTimeline;
+  /** See `ScheduleCluster`. */
+  readonly hasMachinePerHost: () => boolean;
   /** Returns how far `wallMs` of this host's clock is ahead of the others', or behind; 0 if it is near. */
   clockGapMs(wallMs: number): number;
 }

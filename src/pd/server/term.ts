@@ -233,6 +233,7 @@ export async function startTerm(
       prng: new Prng(seed),
       sendOrder: deps.sendOrder ?? ((order) => heartbeats.send(order)),
       meetHosts: deps.hosts?.meetAll,
+      hasMachinePerHost: deps.hosts?.hasMachinePerHost,
       isAloneWithStore,
       onLoss: (id): Promise<void> => backupLedger.noteRecovery(id),
     },

@@ -3,9 +3,10 @@
  * adds nothing but a reason when the server closes the connection unanswered.
  */
 import { type ClientHttp2Session, type ClientSessionOptions, connect as connectHttp2 } from "node:http2";
-import { isIP, type Socket } from "node:net";
+import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { type ConnectionOptions, checkServerIdentity, connect, type PeerCertificate, type TLSSocket } from "node:tls";
 import { type CallCredentials, type ChannelCredentials, credentials, Metadata } from "@grpc/grpc-js";
+import { withDeadline } from "../../base/timers/index.js";
 import { credentialsWith } from "../grpc/index.js";
 import type { Certificates } from "./certificates.js";
 import { explainClientError, explainCut, explainPlaintextCut } from "./explain.js";
@@ -29,6 +30,20 @@ export function socketAddress(address: string): { readonly host: string; readonl
     host: address.slice(0, colon).replace(/^\[|\]$/g, ""),
     port: Number(address.slice(colon + 1)),
   };
+}
+
+/** Returns whether host:port takes a connection in time. As for another process, own_addresses.ts does not apply. */
+export function connects(address: string, timeoutMs: number): Promise<boolean> {
+  const attempt = (signal: AbortSignal): Promise<boolean> =>
+    new Promise((resolve) => {
+      const socket = connectTcp({ ...socketAddress(address), signal });
+      socket.on("error", () => resolve(false));
+      socket.on("connect", () => {
+        socket.destroy();
+        resolve(true);
+      });
+    });
+  return withDeadline(timeoutMs, attempt);
 }
 
 /** Whoever has the secret can sign for any name, so a name proves nothing, and a member may be reached under any. */

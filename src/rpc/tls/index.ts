@@ -3,6 +3,7 @@ export {
   type ClientTls,
   channelCredentials,
   connectSession,
+  connects,
   identityOptions,
   type OnSocket,
   socketAddress,

@@ -87,7 +87,8 @@ export class JobScheduler {
   private readonly nextTurn: (next: () => void) => void;
   private readonly rest: (next: () => void, ms: number) => void;
   private hasNewRequest = false;
-  private busyUntilMs = Number.NEGATIVE_INFINITY;
+  /** When a slice of the background last found that a request had come. */
+  private requestSeenMs = Number.NEGATIVE_INFINITY;
   private lastWaitMs = 0;
   private restUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -104,6 +105,11 @@ export class JobScheduler {
   /** Notes that the store serves a client. It is on the hot path, so it reads no clock. */
   onRequest(): void {
     this.hasNewRequest = true;
+  }
+
+  /** Returns whether no request has come for so long. It errs towards false while the background has no job. */
+  isIdleFor(ms: number): boolean {
+    return !this.hasNewRequest && this.deps.clock.monotonicMs() >= this.requestSeenMs + ms;
   }
 
   /** Runs a step, never from inside this call, and not before `delayMs`. Returns what cancels it. */
@@ -190,7 +196,7 @@ export class JobScheduler {
   /** Requests need the disk and its threads too, so while they come a job rests for as long as it has fetched. */
   private restAfterFetch(missedMs: number): number {
     const nowMs = this.deps.clock.monotonicMs();
-    return nowMs < this.busyUntilMs ? Math.min(REST_MAX_MS, Math.floor(nowMs - missedMs)) : 0;
+    return nowMs < this.requestSeenMs + BUSY_MS ? Math.min(REST_MAX_MS, Math.floor(nowMs - missedMs)) : 0;
   }
 
   private wake(lane: Lane): void {
@@ -220,9 +226,9 @@ export class JobScheduler {
     const { clock } = this.deps;
     const lane = this.lanes.background;
     const startedMs = clock.monotonicMs();
-    if (this.hasNewRequest) this.busyUntilMs = startedMs + BUSY_MS;
+    if (this.hasNewRequest) this.requestSeenMs = startedMs;
     this.hasNewRequest = false;
-    const isBusy = startedMs < this.busyUntilMs;
+    const isBusy = startedMs < this.requestSeenMs + BUSY_MS;
     // When requests fill long turns, the slice grows with them. Otherwise GC would fall behind for ever.
     // A single long wait is more likely a pause of the process.
     const waitMs = Math.max(0, startedMs - dueMs);

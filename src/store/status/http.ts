@@ -43,11 +43,20 @@ export interface OnlineConfig {
   change(request: JsonObject, persist: boolean): Promise<string | undefined>;
 }
 
+/** The further stores of a host, for which the port of its first store speaks too. */
+export interface OtherStores {
+  /** Returns why one of them is not ready. */
+  obstacle(): Promise<string | undefined>;
+  /** Returns the text of `own` with their series in it. */
+  addMetrics(own: string): Promise<string>;
+}
+
 /** Functions that provide the answers. If one throws, the client gets 500 with the message. */
 export interface StatusSources {
   /** Returns what GET / names. */
   home(): HomeFacts;
   readiness(): Readiness;
+  readonly others?: OtherStores | undefined;
   /** Prometheus text format, of the named metrics only if there are names. */
   metrics(names: readonly string[]): string | Promise<string>;
   /** Returns the configuration in TiKV's form: {"storage": {"api-version": 1, ...}, ...}. */
@@ -124,10 +133,20 @@ function storeAnswer(value: unknown): Answer {
   return value === undefined ? text(503, NOT_STARTED) : json(value);
 }
 
-function readyAnswer(readiness: Readiness, isVerbose: boolean): Answer {
+/** PD judges each store by itself, so it asks with `own`. */
+async function readyAnswer(query: URLSearchParams, sources: StatusSources): Promise<Answer> {
+  const otherObstacle = query.has("own") ? undefined : await sources.others?.obstacle();
+  const readiness = { ...sources.readiness(), otherObstacle };
   const obstacle = obstacleOf(readiness);
   const status = obstacle === undefined ? 200 : 503;
-  return isVerbose ? { ...json(readinessJson(readiness)), status } : text(status, obstacle ?? "");
+  return query.has("verbose") ? { ...json(readinessJson(readiness)), status } : text(status, obstacle ?? "");
+}
+
+/** The dashboard asks each store for metrics by name, so those are of this store alone. */
+async function metricsAnswer(names: readonly string[], sources: StatusSources): Promise<Answer> {
+  const own = await sources.metrics(names);
+  const all = names.length === 0 ? await sources.others?.addMetrics(own) : undefined;
+  return { status: 200, type: METRICS_TYPE, body: all ?? own };
 }
 
 function isRead(method: string | undefined): boolean {
@@ -165,10 +184,8 @@ async function answerOf(
   if (path === "/live") return text(200, "");
   // TiKV opens this port last, so those who ask for /status take 200 for a store that serves.
   if (path === "/status") return sources.readiness().isStarted ? text(200, "") : text(503, NOT_STARTED);
-  if (path === "/ready") return readyAnswer(sources.readiness(), query.has("verbose"));
-  if (path === "/metrics") {
-    return { status: 200, type: METRICS_TYPE, body: await sources.metrics(query.getAll("name[]")) };
-  }
+  if (path === "/ready") return readyAnswer(query, sources);
+  if (path === "/metrics") return metricsAnswer(query.getAll("name[]"), sources);
   if (path === "/config") return json(sources.config());
   if (path === "/config/online") return json(online?.onlineKeys() ?? []);
   if (path === "/txn") return storeAnswer(sources.txn());

@@ -1,1 +1,1 @@
-export { listenStatus, type OnlineKey, type StatusServer, type StatusSources } from "./http.js";
+export { listenStatus, type OnlineKey, type OtherStores, type StatusServer, type StatusSources } from "./http.js";

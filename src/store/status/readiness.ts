@@ -11,6 +11,8 @@ export interface Readiness {
   readonly canPeersVote: boolean;
   readonly isDiskStalled: boolean;
   readonly isStopping: boolean;
+  /** Why another store that this process runs is not ready. */
+  readonly otherObstacle?: string | undefined;
 }
 
 export const NOT_STARTED = "the store has not started yet";
@@ -23,7 +25,7 @@ export function obstacleOf(readiness: Readiness): string | undefined {
   if (!readiness.isConnectedToPd) return "PD has not taken a heartbeat of the store yet";
   if (!readiness.arePeersCaughtUp) return "the replicas of the store still apply their logs";
   if (!readiness.canPeersVote) return "the replicas of the store cannot vote yet";
-  return undefined;
+  return readiness.otherObstacle;
 }
 
 /** Returns the JSON of GET /ready?verbose: TiKV's fields, and the reason if there is one. */

@@ -6,6 +6,7 @@
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { GROUP_LABEL } from "../../../src/format/region/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { type Ran, runCtl } from "../../support/client/ctl.js";
 
@@ -20,6 +21,10 @@ test("a store that others need is not given free", async () => {
   try {
     await cluster.ready();
     const [first, second] = cluster.stores.map(({ id }) => `${id}`);
+    await ctl("store", "label", second as string, `${GROUP_LABEL}=${first}`);
+    assert.match((await ctl("drain", first as string, "--wait", "15")).error, "would lose its majority", "two voters");
+    await ctl("undrain", first as string);
+    await ctl("store", "label", second as string, `${GROUP_LABEL}=${second}`);
     await cluster.stopStore(1);
     const refused = await ctl("drain", first as string, "--wait", "3");
     assert.is(refused.code, 1);

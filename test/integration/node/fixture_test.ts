@@ -1,7 +1,7 @@
 /**
  * What version 0.2.0 stored stays readable: the directory of `rutile start` with API V2, whose Regions were
  * split and merged, so that it has marks of ids and capabilities; and the exports of its pairs. So does
- * a directory of version 0.3.0 whose transactional values expire, and both.2.bin, an export in binary format 2.
+ * a directory of version 0.3.0 whose transactional values expire, one of `--stores 2`, and a binary export of format 2.
  * @variants ENGINE=rocksdb,librocksdb
  */
 import { createReadStream } from "node:fs";
@@ -101,6 +101,16 @@ if (binding === "rocksdb" || requires("librocksdb", librocksdbPresent)) {
       } finally {
         await client.close();
       }
+    } finally {
+      await node.stop();
+    }
+  });
+
+  test(`a directory with a key on each of two stores opens with ${binding}`, async () => {
+    const node = await startRutile({ dataDir: copyFixture("start_stores"), config: `engine.binding = "${binding}"` });
+    try {
+      await using client = await connect(node.ready.pd, { connectTimeoutMs: 60_000 });
+      assert.equal(await client.transaction((txn) => allOf(txn.scan({}))), PAIRS);
     } finally {
       await node.stop();
     }

@@ -133,9 +133,11 @@ procedure(["Clones of hosts"], async () => {
   await Promise.all(clones.map((clone) => clone.kill()));
 });
 
-procedure(["A host with many cores"], async () => {
-  const lines = linesOf("cluster", "A host with many cores");
-  for (const [at, line] of lines.entries()) await machines.at(21 + at).start(line);
+story.step("stores that run beside a host by hand count as that host", async () => {
+  for (const at of [1, 2]) {
+    const ports = `--addr 10.0.0.1:2016${at} --status-addr 10.0.0.1:2018${at}`;
+    await machines.at(20 + at).start(`rutile store --data-dir store ${ports} --pd-endpoints ${HOSTS}${WITH_SECRET}`);
+  }
   const regionsOf = async (): Promise<Region[]> => {
     const certificates = new Certificates({ secret }, { ca: "ca", cert: "cert", key: "key" });
     const answer = await askHttp(`${first.address}:2379`, "/pd/api/v1/regions", {}, { certificates, serverName: "" });

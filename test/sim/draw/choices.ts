@@ -56,7 +56,7 @@ const RAFT: readonly Choice[] = [
   oneOf("raftstore.pd-store-heartbeat-tick-interval", 1_000, 2_000),
   oneOf("server.concurrent-send-snap-limit", 1, 4),
   oneOf("server.concurrent-recv-snap-limit", 1, 4),
-  oneOf("server.snap-io-max-bytes-per-sec", 64 * KIB, 100 * MIB),
+  oneOf("server.snap-io-max-bytes-per-sec", 64 * KIB, 0),
 ];
 
 const BATCHES: readonly Choice[] = [

@@ -1,6 +1,6 @@
 /**
- * The gate for hosts: lives under the laws of sim/hosts/life.ts and copies.ts, and the faults that they must find.
- * SEED=0..2000 runs more.
+ * The gate for hosts: lives under the laws of sim/hosts/life.ts, copies.ts and stores.ts, growth under load, and the
+ * faults that they must find. SEED=0..2000 runs more.
  *
  * @full
  * @alone
@@ -11,10 +11,14 @@ import * as assert from "uvu/assert";
 import { seedsFrom } from "../../support/seeds.js";
 import { BUGS, COPY_BUGS } from "../hosts/bugs.js";
 import { Life as LifeWithCopies } from "../hosts/copies.js";
+import { grow } from "../hosts/growth.js";
 import { Life } from "../hosts/life.js";
+import { liveWithStores } from "../hosts/stores.js";
 import { testFinding } from "../plant.js";
 
 const LIVES = 60;
+/** One for each layout, and for each kind of sizes and loads. */
+const GROWTHS = 7;
 /** For each bug, the seed from which the search for it begins. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "a recovery does not ask the lost hosts": 5,
@@ -42,6 +46,22 @@ test("restores, clones, snapshots and added stores lose nothing", async () => {
 
 test("the rare lives pass, in which a host's roster or advice is out of date", async () => {
   for (const seed of [193, 303, 462, 646, 744, 1709, 1923]) await new Life(seed).live();
+});
+
+test("a host with several stores has one replica and one vote, whatever its operator does", async () => {
+  for (const seed of seedsFrom(0, LIVES / 2)) await liveWithStores(seed);
+});
+
+test("new stores take their share of size and load with few copies, and all comes to rest", async () => {
+  for (const seed of seedsFrom(0, GROWTHS)) {
+    const growth = await grow(seed);
+    const text = JSON.stringify(growth);
+    assert.ok(growth.isAtRest, text);
+    // A load that drifts is worth further copies, and the balance lags behind it.
+    const [copiedMax, busiestMax] = growth.conditions.drift === 0 ? [1.3, 1.4] : [2, 2];
+    assert.ok(growth.copied >= 0.7 && growth.copied <= copiedMax && growth.busiest <= busiestMax, text);
+    assert.ok(growth.conditions.drift > 0 || growth.leaderMoves <= growth.regions / 2, text);
+  }
 });
 
 test("a seed gives the same life again", async () => {

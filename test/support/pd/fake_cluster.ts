@@ -38,6 +38,8 @@ export interface FakeOptions {
   readonly kv?: Kv;
   /** Called once for each store. By default each has a host of its own. */
   readonly addressOf?: (storeId: number) => string;
+  /** As in a cluster of `rutile start`. */
+  readonly hasMachinePerHost?: () => boolean;
 }
 
 /** Returns a kv in memory. */
@@ -66,6 +68,10 @@ export class PdFakeCluster {
   readonly stores = new Map<number, FakeStore>();
   readonly orders: AddressedOrder[] = [];
   nowMs = 0;
+  /** The least time that a peer needs to catch up. */
+  copyMs = 500;
+  /** By how much a load varies between reports. */
+  noisePercent = 5;
   /** Called after each change of a region's peers, with the region as it was. */
   onChange: (region: FakeRegion, before: Region) => void = () => {};
   private readonly lossPercent: number;
@@ -73,6 +79,7 @@ export class PdFakeCluster {
   private readonly newPd: () => RaftCluster;
   private readonly late: { atMs: number; run: () => void }[] = [];
   private readonly nextReportMs = new Map<number, number>();
+  private readonly lastReports = new Map<number, { readonly term: bigint; readonly second: number }>();
 
   constructor(private readonly options: FakeOptions) {
     this.prng = new Prng(options.seed);
@@ -101,6 +108,7 @@ export class PdFakeCluster {
           prng: new Prng(options.seed ^ 0x5eedn),
           probe: async (_address, storeId) => (this.isAlive(storeId) ? "same" : "gone"),
           onFatal: throwIt,
+          hasMachinePerHost: options.hasMachinePerHost,
           sendOrder: (order) => this.takeOrder(order),
         },
       );
@@ -179,7 +187,10 @@ export class PdFakeCluster {
     store.nextHeartbeatMs = this.nowMs;
     for (const region of this.regions.values()) {
       const peer = region.peerOn(storeId);
-      if (peer !== undefined) this.catchUp(region, peer.id);
+      if (peer === undefined) continue;
+      this.catchUp(region, peer.id);
+      // Its leader reports that it lags.
+      this.nextReportMs.delete(region.meta.id);
     }
   }
 
@@ -297,16 +308,30 @@ export class PdFakeCluster {
     if (leader === undefined) return;
     const known = regionFromMeta(region.meta);
     const silentMs = (storeId: number): number => this.nowMs - (this.stores.get(storeId)?.deadSinceMs ?? this.nowMs);
+    const { seconds, ...flow } = this.takeFlow(region);
     const info: RegionInfo = {
       ...known,
       leader,
-      stats: { ...known.stats, term: region.term, approximateSizeMiB: region.sizeMiB },
+      stats: { ...known.stats, ...flow, term: region.term, approximateSizeMiB: region.sizeMiB },
       downPeers: region.meta.peers
         .filter(({ storeId }) => silentMs(storeId) >= PEER_DOWN_MS)
         .map((peer) => ({ peer, seconds: BigInt(Math.floor(silentMs(peer.storeId) / 1000)) })),
       pendingPeers: region.meta.peers.filter((peer) => region.isPending(peer, this.nowMs)),
     };
-    this.pd.regionHeartbeat(info);
+    if (this.pd.regionHeartbeat(info).kind === "ok") this.pd.coordinator.hot.observe(info, seconds, this.nowMs);
+  }
+
+  /** As a store does, a new leader reports that it has served nothing since the store began. */
+  private takeFlow({ load, meta, term }: FakeRegion): { seconds: number; keysRead: bigint; keysWritten: bigint } {
+    const [last, second] = [this.lastReports.get(meta.id), Math.floor(this.nowMs / 1000)];
+    this.lastReports.set(meta.id, { term, second });
+    if (last?.term !== term) return { seconds: second, keysRead: 0n, keysWritten: 0n };
+    const seconds = second - last.second;
+    const keys = (rate: number): bigint => {
+      const percent = rate === 0 ? 0 : 100 - this.noisePercent + this.prng.below(2 * this.noisePercent + 1);
+      return BigInt(Math.round((rate * seconds * percent) / 100));
+    };
+    return { seconds, keysRead: keys(load.read), keysWritten: keys(load.write) };
   }
 
   private takeOrder(order: AddressedOrder): void {
@@ -370,7 +395,7 @@ export class PdFakeCluster {
 
   /** A new or returned peer has its data a while later; the leader reports it then. */
   private catchUp(region: FakeRegion, peerId: number): void {
-    const atMs = this.nowMs + 500 + this.prng.below(3000);
+    const atMs = this.nowMs + this.copyMs + this.prng.below(3000);
     region.caughtUpMs.set(peerId, atMs);
     this.late.push({ atMs, run: () => this.whenAlive(region, peerId) });
   }

@@ -18,6 +18,8 @@ export class FakeRegion {
   leader: number | undefined;
   term = 6n;
   sizeMiB: bigint;
+  /** Keys per second that its leader serves. */
+  load = { read: 0, write: 0 };
   /** From the first step of a merge to its end; meanwhile the region takes no other order. */
   isMerging = false;
   /** Virtual time at which a peer has its data, by peer id; absent: it has. */
@@ -85,7 +87,7 @@ export class FakeRegion {
 
   /** Takes the range and the data of a region over that has prepared its merge. */
   takeOver(source: FakeRegion): void {
-    const isAfter = equalBytes(this.meta.endKey, source.meta.startKey);
+    const isAfter = source.meta.startKey.length > 0 && equalBytes(this.meta.endKey, source.meta.startKey);
     assert(isAfter || equalBytes(source.meta.endKey, this.meta.startKey), "neighbours merge");
     const [left, right] = isAfter ? [this, source] : [source, this];
     const version = Math.max(this.meta.version, source.meta.version) + 1;

@@ -70,6 +70,10 @@ export class ScheduleFixture implements ScheduleCluster {
     return this.now;
   }
 
+  get hasMachinePerHost(): boolean {
+    return false;
+  }
+
   allocId(): number | undefined {
     if (this.idsLeft-- <= 0) return undefined;
     return ++this.lastId;

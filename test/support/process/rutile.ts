@@ -20,6 +20,8 @@ export interface Ready {
   readonly engine: string | null;
   readonly key_mode?: string;
   readonly warning?: string;
+  readonly not_ready?: string;
+  readonly extra_stores?: readonly { readonly name: string; readonly store: string; readonly status: string }[];
   readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
 }
 

@@ -22,11 +22,23 @@ export function cgroupMemoryLimit(root = "/"): number {
   return Math.min(...texts.map((text) => Number(LIMIT.exec(text)?.[1] ?? Infinity)));
 }
 
+/** A variable, so that threads and child processes inherit it. */
+const SHARES_VARIABLE = "RUTILE_MEMORY_SHARES";
+
 let usableBytes: number | undefined;
 
-/** Returns the bytes of memory that this process may use: the machine's, or a lower limit. */
+/** Returns the bytes of memory that this process may use: its share of the machine's, or of a lower limit. */
 export function usableMemoryBytes(): number {
-  // Node's own figure needs no mountinfo, but it leaves out the groups above. It is 0 without a limit.
-  usableBytes ??= Math.min(totalmem(), cgroupMemoryLimit(), process.constrainedMemory() || Infinity);
+  usableBytes ??= Math.floor(
+    // Node's own figure needs no mountinfo, but it leaves out the groups above. It is 0 without a limit.
+    Math.min(totalmem(), cgroupMemoryLimit(), process.constrainedMemory() || Infinity) /
+      Math.max(1, Number(process.env[SHARES_VARIABLE]) || 1),
+  );
   return usableBytes;
+}
+
+/** Gives this process, and each that it starts from now on, one of `count` equal shares of the memory. */
+export function shareMemory(count: number): void {
+  process.env[SHARES_VARIABLE] = `${count}`;
+  usableBytes = undefined;
 }

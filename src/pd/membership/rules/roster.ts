@@ -1,4 +1,5 @@
 /** The hosts of a cluster, as its leading PD keeps them in etcd and sends them to each host. Pure. */
+import { hostOf } from "../../../base/index.js";
 
 /** PERSISTED. A lost host may never return, but keeps its address until its store is removed too. */
 export const HOST_STATES = ["up", "leaving", "lost", "removed"] as const;
@@ -140,6 +141,15 @@ const REMOVED_MAX = 32;
 /** Returns the hosts that hold their address. */
 export function present({ hosts }: Roster): HostRecord[] {
   return hosts.filter(({ state }) => state !== "removed");
+}
+
+/**
+ * Returns whether the cluster has hosts of `rutile start`, each on a machine of its own. Several on one machine, as in
+ * a trial on a laptop, are meant to copy each other.
+ */
+export function hasMachinePerHost(roster: Roster): boolean {
+  const addresses = new Set(present(roster).flatMap(({ address, hasStore }) => (hasStore ? [address] : [])));
+  return addresses.size > 0 && new Set([...addresses].map(hostOf)).size === addresses.size;
 }
 
 export function votersOf(roster: Roster): HostRecord[] {

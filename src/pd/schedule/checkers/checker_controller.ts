@@ -1,8 +1,8 @@
 /**
  * All checkers on one region, in order: out of a joint state first, then a split where other
  * placement rules begin, then the replicas, by those rules or by `replication.*`, and last a merge.
- * A replica on a store that shrinks the cluster, and a region that is held at one voter, have checkers
- * of their own. A region that an operator works on is left alone. PURE.
+ * The stores of one host, a store that shrinks the cluster, and a region that is held at one voter have
+ * checkers of their own. A region that an operator works on is left alone. PURE.
  * Source: pd pkg/schedule/checker/{checker_controller,joint_state_checker,split_checker}.go.
  */
 import { type Id, inJointState, type RegionInfo } from "../../core/index.js";
@@ -14,6 +14,7 @@ import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
 import { isHeldAtOneVoter } from "../replica_constraints.js";
 import { type CheckContext, reported } from "./context.js";
+import { checkHosts } from "./hosts.js";
 import { checkMerge, type MergeContext } from "./merge.js";
 import { type CheckReason, CheckReasons } from "./reasons.js";
 import { checkRules } from "./rule.js";
@@ -98,6 +99,8 @@ export class CheckerController {
     const isHeld = isHeldAtOneVoter(this.context, region);
     if (!isHeld) this.singleVoters.forget(region.meta.id);
     if (this.operators.allows("replica")) {
+      const withinHost = checkHosts(this.context, region);
+      if (withinHost !== undefined) return withinHost;
       const leaving = shrinkingPeers(this.context, region);
       if (leaving.length > 0) return checkShrink(this.context, region, leaving);
       return isHeld ? this.singleVoters.check(region) : checkRules(this.context, region);

@@ -19,7 +19,9 @@ import {
   regionTarget,
   regionTargetLasting,
 } from "../filters.js";
-import type { ReplicaConstraints } from "../replica_constraints.js";
+import { sharesHost } from "../hosts.js";
+import { constraintsBeside, type ReplicaConstraints } from "../replica_constraints.js";
+import { checkHeard } from "../steps.js";
 
 /** A store, or why none can be chosen. */
 export type Choice =
@@ -66,6 +68,36 @@ export function storeToAdd(
   place: ReplicaConstraints,
   isAlive: (storeId: Id) => boolean = () => true,
 ): Choice {
+  const holders = storeIds(region.meta);
+  return chooseStore(context, region, others, place, (id) => {
+    if (sharesHost(context.cluster, region.meta, holders, id)) return "same-host";
+    return isAlive(id) ? undefined : "disconnected";
+  });
+}
+
+/** Returns another store of its host for the replica on `from`. */
+export function storeOnSameHost(
+  context: FilterContext,
+  region: RegionInfo,
+  from: Id,
+  isAlive = (id: Id): boolean => checkHeard(context.cluster, id) === undefined,
+): Choice {
+  const place = constraintsBeside(context, region, from)?.place;
+  if (place === undefined) return { storeId: undefined, reason: "no rule wants the replica", isPassing: false };
+  // The replica stays as far from the others as it is.
+  return chooseStore(context, region, [], place, (id) => {
+    if (!sharesHost(context.cluster, region.meta, [from], id)) return "rule";
+    return isAlive(id) ? undefined : "disconnected";
+  });
+}
+
+function chooseStore(
+  context: FilterContext,
+  region: RegionInfo,
+  others: readonly StoreInfo[],
+  place: ReplicaConstraints,
+  refusalOf: (storeId: Id) => Refusal | undefined,
+): Choice {
   const { cluster } = context;
   const taken = new Set(storeIds(region.meta));
   const refusals = new Map<Refusal, number>();
@@ -75,7 +107,7 @@ export function storeToAdd(
   };
   const lasting = cluster.basic.getStores().filter((store) => {
     if (taken.has(store.meta.id) || refused(regionTargetLasting(context, store))) return false;
-    if (!isAlive(store.meta.id)) return !refused("disconnected");
+    if (refused(refusalOf(store.meta.id))) return false;
     if (breaksIsolation(place, others, store)) return !refused("isolation");
     return place.allows(store) || !refused("rule");
   });

@@ -117,7 +117,10 @@ function isWell({ context, region }: Check, peer: PeerInfo): boolean {
 }
 
 /** Judges by how long the store has been silent, not the peer: a peer alone may come back any time. */
-function lossOf({ context: { cluster }, region }: Check, peer: PeerInfo): Loss | undefined {
+export function lossOf(
+  { context: { cluster }, region }: Pick<Check, "context" | "region">,
+  peer: PeerInfo,
+): Loss | undefined {
   const { basic, config } = cluster;
   const store = basic.getStore(peer.storeId);
   if (store === undefined) return undefined;

@@ -22,6 +22,7 @@ import { wantedVoters } from "../replica_constraints.js";
 import { checkHeard, isHeardAfter } from "../steps.js";
 import { type CheckContext, reported, stuck } from "./context.js";
 import { needsOf, standbys, storeForNeeds } from "./needs.js";
+import { storeOnSameHost } from "./replica_strategy.js";
 
 const NAME = "shrink_checker";
 const RECOVER =
@@ -59,12 +60,24 @@ function outage(context: FilterContext, region: RegionInfo, isAlive: IsAlive): s
   return `${what} the dead ${dead}: start the dead stores. ${RECOVER}`;
 }
 
-function fateOf(context: FilterContext, region: RegionInfo, peer: PeerInfo, isAlive: IsAlive): Fate {
+/** `fellows` are stores that will leave too, although they are not marked yet. */
+function fateOf(
+  context: FilterContext,
+  region: RegionInfo,
+  peer: PeerInfo,
+  isAlive: IsAlive,
+  fellows: readonly Id[] = [],
+): Fate {
+  const mayTake: IsAlive = (id) => isAlive(id) && !fellows.includes(id);
   const lost = outage(context, region, isAlive);
   if (lost !== undefined) return { kind: "refuse", reason: lost };
+  // Before an heir: a host that only gives up one of its stores keeps its vote.
+  const near = storeOnSameHost(context, region, peer.storeId, mayTake);
+  if (near.storeId !== undefined) return { kind: "move", to: near.storeId };
+  if (near.isPassing) return { kind: "wait", reason: near.reason };
   const stays = ({ storeId }: PeerInfo): boolean => {
     const store = context.cluster.basic.getStore(storeId);
-    return store !== undefined && !isLeaving(store.meta) && isAlive(storeId);
+    return store !== undefined && !isLeaving(store.meta) && mayTake(storeId);
   };
   const others = region.meta.peers.filter((other) => other !== peer);
   const rest = others.filter((other) => !isLearner(other));
@@ -73,7 +86,7 @@ function fateOf(context: FilterContext, region: RegionInfo, peer: PeerInfo, isAl
   const isMissed = !isLearner(peer) && rest.length < wantedVoters(context, region);
   const heir = isMissed ? heirAmong(context, region, standbys(needs).filter(stays)) : undefined;
   if (heir !== undefined) return heir;
-  const choice = storeForNeeds(context, region, needs, isAlive);
+  const choice = storeForNeeds(context, region, needs, mayTake);
   if (choice?.storeId !== undefined) return { kind: "move", to: choice.storeId };
   if (choice?.isPassing === true) return { kind: "wait", reason: choice.reason };
   if (isLearner(peer)) return { kind: "drop", heirs: [] };
@@ -107,11 +120,16 @@ function dropBeside(context: FilterContext, region: RegionInfo, rest: readonly P
 }
 
 /** Returns why a store cannot leave without a replacement, and what to do; undefined if it can. */
-export function shrinkProblem(context: FilterContext, storeId: Id, isAlive: IsAlive): string | undefined {
+export function shrinkProblem(
+  context: FilterContext,
+  storeId: Id,
+  isAlive: IsAlive,
+  fellows: readonly Id[],
+): string | undefined {
   let problem: string | undefined;
   context.cluster.basic.tree.scan(EMPTY_BYTES, EMPTY_BYTES, (region) => {
     const peer = storePeer(region.meta, storeId);
-    const fate = peer && fateOf(context, region, peer, isAlive);
+    const fate = peer && fateOf(context, region, peer, isAlive, fellows);
     if (fate?.kind === "refuse") problem = `Region ${region.meta.id} ${fate.reason}`;
     return problem === undefined;
   });

@@ -11,6 +11,7 @@ import type { Operator } from "../operator.js";
 import { checkHeard, checkStore, isHeardAfter } from "../steps.js";
 import { type CheckContext, reported, stuck } from "./context.js";
 import { type Need, needsOf, standbys, storeForNeeds } from "./needs.js";
+import { storeOnSameHost } from "./replica_strategy.js";
 
 const NAME = "lone_voter_checker";
 /** Regions that wait for heartbeats of stores; further ones begin their wait later. */
@@ -82,7 +83,12 @@ function removeUseless(context: CheckContext, region: RegionInfo, needs: readonl
   const isUseless = (peer: PeerInfo): boolean => {
     const store = cluster.basic.getStore(peer.storeId);
     const need = needs.find(({ peers }) => peers.includes(peer));
-    if (store === undefined || need === undefined || isLeaving(store.meta)) return true;
+    if (store === undefined || need === undefined) return true;
+    if (isLeaving(store.meta)) {
+      // The host checker moves it as soon as the limits allow.
+      const near = storeOnSameHost(context, region, peer.storeId);
+      return near.storeId !== undefined || !near.isPassing;
+    }
     if (need.peers.length < need.count || checkHeard(cluster, peer.storeId) === undefined) return false;
     const peers = need.peers.filter((other) => other !== peer);
     const without = { ...need, count: need.peers.length, peers };
@@ -102,6 +108,7 @@ function addLearner(context: CheckContext, region: RegionInfo, needs: readonly N
     return stuck(context, region, NAME, "no-target-store", reason);
   }
   const peer = { storeId: choice.storeId, role: "learner" } as const;
-  const info = { desc: "make-up-learner", kind: "replica", isUrgent: true } as const;
+  // A region has one operator at a time. If this one waited for the copy, the second learner's could not begin.
+  const info = { desc: "make-up-learner", kind: "replica", isUrgent: true, endsBeforeCopy: true } as const;
   return reported(context, region, NAME, addPeerOperator(context, region, peer, info));
 }

@@ -1,19 +1,28 @@
 /**
  * balance-region: moves replicas from the store with the highest score to one with a lower one,
- * never to a place where the region is less isolated. PURE.
+ * never to a place where the region is less isolated, or where its load is too much (hot_loads.ts). PURE.
  * Source: pd pkg/schedule/schedulers/balance_region.go, utils.go (tolerance).
  *
  * Beyond PD: an empty region counts as 1 MiB, and stores whose disks look alike are compared only
  * by what they hold. Free space is measured at different moments; on nearly full disks, and with
  * several stores on one disk, that noise alone would move regions back and forth.
  */
-import { type RegionInfo, type RegionRole, regionScore, type StoreInfo, type StoreStatus } from "../../core/index.js";
-import { movePeerOperator } from "../create_operator.js";
+import {
+  balanceSize,
+  isLeaving,
+  type RegionInfo,
+  type RegionRole,
+  regionScore,
+  type StoreInfo,
+  type StoreStatus,
+} from "../../core/index.js";
 import { regionSource, regionTarget } from "../filters.js";
+import { FLOWS } from "../hot_regions.js";
 import type { Influence } from "../influence.js";
 import type { Operator } from "../operator.js";
 import { fitsConstraints, isReplicated } from "../replica_constraints.js";
-import { isIdle, SAMPLE_REGIONS, type ScheduleContext, type Scheduler } from "./scheduler.js";
+import { HotLoads } from "./hot_loads.js";
+import { isSettled, SAMPLE_REGIONS, type ScheduleContext, type Scheduler } from "./scheduler.js";
 
 const NAME = "balance-region-scheduler";
 /**
@@ -67,8 +76,12 @@ function scoreOf(
   return regionScore(stats, balanceSizeMiB, delta, config.lowSpaceRatio, region);
 }
 
-/** Returns whether the target still has less than the source after all that is under way. */
-function shouldMove(round: RegionRound, source: StoreInfo, target: StoreInfo): boolean {
+/**
+ * Returns whether the target still has less than the source after all that is under way, and after `movedMiB` more.
+ * Then each move brings the two closer, so moves come to an end. Source: pd getTolerantResource.
+ */
+function shouldMove(whole: RegionRound, source: StoreInfo, target: StoreInfo, movedMiB = 0): boolean {
+  const round = { ...whole, toleranceMiB: Math.max(whole.toleranceMiB, movedMiB) };
   const isFuller = (from: StoreInfo, to: StoreInfo): boolean =>
     scoreOf(round, from, from.stats, -1) > scoreOf(round, to, to.stats, 1);
   if (!looksAlike(source, target, LIKE_SHARE)) return isFuller(source, target);
@@ -84,20 +97,40 @@ function mayMove(context: ScheduleContext, region: RegionInfo, role: RegionRole)
   if (!isReplicated(context, region)) return false;
   return role === "pending"
     ? region.downPeers.length === 0 && context.operators.get(region.meta.id) === undefined
-    : isIdle(context, region);
+    : isSettled(context, region);
+}
+
+/** Orders regions so that a target gains load as it gains size. Then few must be copied again for their load. */
+function byFit(
+  { context, influence }: RegionRound,
+  loads: HotLoads,
+  regions: readonly RegionInfo[],
+  from: StoreInfo,
+  to: StoreInfo,
+): RegionInfo[] {
+  const { basic } = context.cluster;
+  const sizeOf = ({ meta }: StoreInfo): number => basic.storeLoad(meta.id).balanceSizeMiB;
+  const staying = basic.getStores().filter(({ meta }) => !isLeaving(meta));
+  const meanMiB = staying.reduce((sum, store) => sum + sizeOf(store), 0) / staying.length;
+  const hasMiB = sizeOf(to) + influence.of(to.meta.id).regionSizeMiB;
+  const misfit = (region: RegionInfo): number =>
+    loads.misfit(region, from.meta.id, to.meta.id, (hasMiB + balanceSize(region)) / meanMiB);
+  return regions.toSorted((a, b) => misfit(a) - misfit(b));
 }
 
 function moveOff(
   round: RegionRound,
+  loads: HotLoads,
   source: StoreInfo,
   region: RegionInfo,
   targets: readonly StoreInfo[],
 ): Operator | undefined {
   const { context } = round;
   for (const target of targets) {
+    if (!shouldMove(round, source, target, balanceSize(region))) continue;
     if (!fitsConstraints(context, region, source, target)) continue;
-    const info = { desc: "balance-region", kind: "region" } as const;
-    const built = movePeerOperator(context, region, source.meta.id, target.meta.id, info);
+    if (!loads.admits(region, source.meta.id, target.meta.id)) continue;
+    const built = loads.move(region, source.meta.id, target.meta.id, { desc: "balance-region", kind: "region" });
     if (built.ok) return built.value;
     context.metrics.scheduler(NAME, "create-operator-fail");
   }
@@ -123,14 +156,17 @@ export const BALANCE_REGION: Scheduler = {
       (scores.get(a.meta.id) as number) - (scores.get(b.meta.id) as number);
     const targets = stores.filter((store) => regionTarget(context, store) === undefined).sort(byScore);
     const sources = stores.filter((store) => regionSource(context, store) === undefined).sort((a, b) => byScore(b, a));
+    let loads: HotLoads | undefined;
     for (const source of sources) {
       const lighter = targets.filter((target) => shouldMove(round, source, target));
-      if (lighter.length === 0) continue;
+      const [lightest] = lighter;
+      if (lightest === undefined) continue;
+      loads ??= new HotLoads(context, FLOWS);
       for (const role of ROLES) {
-        const id = source.meta.id;
-        for (const region of cluster.basic.sampleRegions(id, role, cluster.prng, SAMPLE_REGIONS)) {
+        const sample = cluster.basic.sampleRegions(source.meta.id, role, cluster.prng, SAMPLE_REGIONS);
+        for (const region of byFit(round, loads, sample, source, lightest)) {
           if (!mayMove(context, region, role)) continue;
-          const operator = moveOff(round, source, region, lighter);
+          const operator = moveOff(round, loads, source, region, lighter);
           if (operator === undefined) continue;
           metrics.scheduler(NAME, "new-operator");
           return [operator];

@@ -1,17 +1,18 @@
 /**
- * balance-hot-region: spreads the load of regions that are read or written much. Where a leader is
- * changes who serves reads and writes; where replicas are changes who applies writes. A move is made
- * only if the busiest store clearly gets less to do and no store as much as it had. PURE.
+ * balance-hot-region: spreads the load of regions that are read or written much. It moves leaders, which costs
+ * little. It copies a replica only off a store that is overloaded, when no leader can move instead, and only once
+ * for a region. A move is made only if the busy store clearly gets less to do and no store as much as it had. PURE.
  * Source: pd schedulers/hot_region.go, which ranks moves by more dimensions.
  */
 import type { JsonObject } from "../../../base/index.js";
-import { type Id, type StoreInfo, storeIds } from "../../core/index.js";
+import { type Id, isLeaving, type StoreInfo } from "../../core/index.js";
 import type { Built } from "../builder.js";
-import { movePeerOperator, transferLeaderOperator } from "../create_operator.js";
+import { transferLeaderOperator } from "../create_operator.js";
 import { regionSource, regionTarget } from "../filters.js";
-import { FLOWS, type Flow, type HotRegion } from "../hot_regions.js";
+import { FLOWS, type Flow } from "../hot_regions.js";
 import type { Operator } from "../operator.js";
 import { fitsConstraints, isReplicated, leaderRank } from "../replica_constraints.js";
+import { type Duty, HotLoads, type RegionLoad } from "./hot_loads.js";
 import { healthyFollowers, isFree } from "./leaders_off.js";
 import type { ScheduleContext, Scheduler } from "./scheduler.js";
 import { unknownSetting, wrongNumber, wrongSetting } from "./settings.js";
@@ -19,63 +20,8 @@ import { unknownSetting, wrongNumber, wrongSetting } from "./settings.js";
 const NAME = "balance-hot-region-scheduler";
 /** A region rests after its leader moved, so that reports show what the move came to. */
 const REST_MS = 3 * 60_000;
-/** Regions of the busiest store that are tried, the hottest first. */
+/** Regions of a busy store that are tried, the hottest first. */
 const TRIED = 32;
-
-/** What a region adds to its stores: a share of all hot bytes plus one of all hot keys. */
-interface Load {
-  readonly hot: HotRegion;
-  readonly share: number;
-  /** Where its leader and replicas will be once the operators under way are done. */
-  readonly leader: Id | undefined;
-  readonly holders: readonly Id[];
-}
-
-interface Round {
-  readonly context: ScheduleContext;
-  readonly flow: Flow;
-  readonly loads: readonly Load[];
-}
-
-type Loads = ReadonlyMap<Id, number>;
-
-function loadOf({ operators }: ScheduleContext, hot: HotRegion, share: number): Load {
-  const { leader, meta } = hot.region;
-  let lead = leader?.storeId;
-  const holders = new Set(storeIds(meta));
-  for (const step of operators.get(meta.id)?.steps ?? []) {
-    if (step.kind === "transfer_leader") lead = step.to;
-    else if (step.kind === "add_learner" || step.kind === "add_peer") holders.add(step.storeId);
-    else if (step.kind === "remove_peer") holders.delete(step.storeId);
-  }
-  return { hot, share, leader: lead, holders: [...holders] };
-}
-
-function startRound(context: ScheduleContext, flow: Flow): Round {
-  const { basic } = context.cluster;
-  const all = context.hot.list(flow, context.cluster.nowMs()).flatMap((one) => {
-    const region = basic.getRegion(one.region.meta.id);
-    return region === undefined ? [] : [{ ...one, region }];
-  });
-  const sum = (of: (one: HotRegion) => number): number =>
-    Math.max(
-      1,
-      all.reduce((total, one) => total + of(one), 0),
-    );
-  const [bytes, keys] = [sum((one) => one.bytes), sum((one) => one.keys)];
-  const loads = all.map((one) => loadOf(context, one, one.bytes / bytes + one.keys / keys));
-  return { context, flow, loads };
-}
-
-/** Returns the load of each store: of what it leads, or of all that it holds. */
-function byStore({ context, loads }: Round, as: "leader" | "peer"): Loads {
-  const stores = new Map(context.cluster.basic.getStores().map(({ meta }) => [meta.id, 0]));
-  for (const { holders, leader, share } of loads) {
-    const ids = as === "peer" ? holders : leader === undefined ? [] : [leader];
-    for (const id of ids) stores.set(id, (stores.get(id) ?? 0) + share);
-  }
-  return stores;
-}
 
 export class BalanceHotRegion implements Scheduler {
   readonly name = NAME;
@@ -85,7 +31,11 @@ export class BalanceHotRegion implements Scheduler {
   /** How far above the mean a store is busy. */
   private tolerance = 1.05;
   private forbidden: Flow | "none" = "none";
-  private runs = 0;
+  /**
+   * The regions that were copied for their load since the cluster has had these stores. Loads never stop changing,
+   * so no margin could bring copying to an end; this does.
+   */
+  private copied = { stores: "", regions: new Set<Id>() };
 
   settings(): JsonObject {
     return {
@@ -112,90 +62,92 @@ export class BalanceHotRegion implements Scheduler {
 
   schedule(context: ScheduleContext): Operator[] {
     context.metrics.scheduler(NAME, "schedule");
-    const flow = FLOWS[this.runs++ % FLOWS.length] as Flow;
-    if (flow === this.forbidden) return [];
-    const round = startRound(context, flow);
+    this.forgetCopies(context);
+    const flows = FLOWS.filter((flow) => flow !== this.forbidden);
+    const loads = new HotLoads(context, flows);
     const operator =
-      this.moveLeader(round) ?? (flow === "read" ? this.movePeer(round, "leader") : this.movePeer(round, "peer"));
+      this.moveLeader(context, loads) ??
+      this.movePeer(context, loads, "leader") ??
+      this.movePeer(context, loads, "peer");
     context.metrics.scheduler(NAME, operator === undefined ? "skip" : "new-operator");
     return operator === undefined ? [] : [operator];
   }
 
-  /** Gives a hot region of the busiest leader to the follower with least to do. */
-  private moveLeader(round: Round): Operator | undefined {
-    const { context, flow } = round;
-    const loads = byStore(round, "leader");
-    return this.firstMove(round, loads, "leader", ({ region }, from, share) => {
+  private forgetCopies({ cluster: { basic } }: ScheduleContext): void {
+    const stores = basic
+      .getStores()
+      .flatMap(({ meta }) => (isLeaving(meta) ? [] : meta.id))
+      .join();
+    if (stores !== this.copied.stores) this.copied = { stores, regions: new Set() };
+    for (const id of this.copied.regions) if (basic.getRegion(id) === undefined) this.copied.regions.delete(id);
+  }
+
+  /** Gives a hot region of a busy leader to the follower with least to do. */
+  private moveLeader(context: ScheduleContext, loads: HotLoads): Operator | undefined {
+    return firstMove(context, loads, "leader", loads.above("leader", this.tolerance), (load, from) => {
+      const { flow, region } = load;
       const fit = healthyFollowers(context, region).filter((id) => {
         const store = context.cluster.basic.getStore(id);
         return store !== undefined && leaderRank(context, region, store) === 0;
       });
-      const [to] = this.better(loads, from, fit, share);
+      const [to] = this.better(loads, "leader", load, from, fit);
       if (to === undefined) return undefined;
-      const info = { desc: `transfer-hot-${flow}-leader`, kind: "hot-region" } as const;
-      return transferLeaderOperator(context, region, to, info);
+      return transferLeaderOperator(context, region, to, { desc: `transfer-hot-${flow}-leader`, kind: "hot-region" });
     });
   }
 
-  /** Moves a replica of a hot region, with its leader if that is what counts, to another store. */
-  private movePeer(round: Round, as: "leader" | "peer"): Operator | undefined {
-    const { context, flow } = round;
+  /** Moves a replica of a hot region off a store that is overloaded in `duty`. */
+  private movePeer(context: ScheduleContext, loads: HotLoads, duty: Duty): Operator | undefined {
     const { basic } = context.cluster;
-    const loads = byStore(round, as);
-    const targets = basic.getStores().filter((store) => regionTarget(context, store) === undefined);
-    return this.firstMove(round, loads, as, ({ region }, from, share) => {
-      const source = basic.getStore(from) as StoreInfo;
-      if (regionSource(context, source) !== undefined || !isReplicated(context, region)) return undefined;
-      const leads = region.leader?.storeId === from;
-      const fit = targets
-        .filter(({ meta }) => !leads || !context.probation.has(meta.id))
-        .filter((store) => fitsConstraints(context, region, source, store));
-      const [to] = this.better(
-        loads,
-        from,
-        fit.map(({ meta }) => meta.id),
-        share,
+    const targets = basic.getStores().flatMap((store) => (regionTarget(context, store) ? [] : [store.meta.id]));
+    const sources = loads.above(duty, this.tolerance).filter((id) => loads.isOverloaded(id, duty));
+    const storeOf = (id: Id): StoreInfo => basic.getStore(id) as StoreInfo;
+    const operator = firstMove(context, loads, duty, sources, (load, from) => {
+      const { flow, region } = load;
+      if (this.copied.regions.has(region.meta.id)) return undefined;
+      if (regionSource(context, storeOf(from)) !== undefined || !isReplicated(context, region)) return undefined;
+      const to = this.better(loads, duty, load, from, targets).find(
+        (id) => loads.admits(region, from, id) && fitsConstraints(context, region, storeOf(from), storeOf(id)),
       );
       if (to === undefined) return undefined;
-      const info = { desc: `move-hot-${flow}-${as}`, kind: "hot-region" } as const;
-      const led = leads ? { ...info, leader: to } : info;
-      return movePeerOperator(context, region, from, to, led);
+      return loads.move(region, from, to, { desc: `move-hot-${flow}-${duty}`, kind: "hot-region" });
     });
-  }
-
-  /** Returns the first operator that `make` finds for the hot regions of the busiest store. */
-  private firstMove(
-    { context, loads }: Round,
-    byStore: Loads,
-    as: "leader" | "peer",
-    make: (hot: HotRegion, from: Id, share: number) => Built | undefined,
-  ): Operator | undefined {
-    const [busiest] = [...byStore].sort(([, a], [, b]) => b - a);
-    const total = [...byStore.values()].reduce((sum, load) => sum + load, 0);
-    if (busiest === undefined || busiest[1] <= (total / byStore.size) * this.tolerance) return undefined;
-    const [from] = busiest;
-    const held = loads.filter(({ holders, leader }) => (as === "leader" ? leader === from : holders.includes(from)));
-    for (const { hot, share } of held.sort((a, b) => b.share - a.share).slice(0, TRIED)) {
-      if (!isReady(context, hot)) continue;
-      const built = make(hot, from, share);
-      if (built?.ok) return built.value;
-    }
-    return undefined;
+    if (operator !== undefined) this.copied.regions.add(operator.regionId);
+    return operator;
   }
 
   /** Returns the stores that would have clearly less to do than `from` has now, the idlest first. */
-  private better(loads: Loads, from: Id, stores: readonly Id[], share: number): Id[] {
-    const load = (id: Id): number => loads.get(id) ?? 0;
-    return stores.filter((id) => load(id) + share <= load(from) * this.decrease).sort((a, b) => load(a) - load(b));
+  private better(loads: HotLoads, duty: Duty, { weight }: RegionLoad, from: Id, stores: readonly Id[]): Id[] {
+    const load = (id: Id): number => loads.of(id, duty);
+    // Reports of both stores vary, so each gets a margin. With one, light regions would go back and forth.
+    const fit = stores.filter((id) => (load(id) + weight[duty]) * this.tolerance <= load(from) * this.decrease);
+    return fit.sort((a, b) => load(a) - load(b));
   }
 }
 
+/** Returns the first operator that `make` finds for the hot regions of `sources`. */
+function firstMove(
+  context: ScheduleContext,
+  loads: HotLoads,
+  duty: Duty,
+  sources: readonly Id[],
+  make: (load: RegionLoad, from: Id) => Built | undefined,
+): Operator | undefined {
+  for (const from of sources) {
+    for (const load of loads.on(from, duty).slice(0, TRIED)) {
+      const built = isReady(context, load) ? make(load, from) : undefined;
+      if (built?.ok) return built.value;
+    }
+  }
+  return undefined;
+}
+
 /** Returns whether a region is hot for long enough, and free to move. */
-function isReady(context: ScheduleContext, { degree, ledSinceMs, region }: HotRegion): boolean {
+function isReady(context: ScheduleContext, { hot, region }: RegionLoad): boolean {
   const { config } = context.cluster;
   return (
-    degree >= config.hotRegionCacheHitsThreshold &&
-    context.cluster.nowMs() - ledSinceMs >= REST_MS &&
+    hot.degree >= config.hotRegionCacheHitsThreshold &&
+    context.cluster.nowMs() - hot.ledSinceMs >= REST_MS &&
     context.operators.get(region.meta.id) === undefined &&
     isFree(context, region)
   );

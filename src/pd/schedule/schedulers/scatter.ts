@@ -8,6 +8,7 @@ import { distinctScore, isHealthy, learners, type RegionInfo, type StoreInfo } f
 import type { Built } from "../builder.js";
 import { moveRegionOperator } from "../create_operator.js";
 import { breaksIsolation, type FilterContext, leaderTarget, scatterTarget } from "../filters.js";
+import { hostAdmitsMove } from "../hosts.js";
 import type { OperatorController } from "../operator_controller.js";
 import { constraintsBeside, isReplicated, leaderRank, type ReplicaConstraints } from "../replica_constraints.js";
 
@@ -101,7 +102,9 @@ function choosePeers(context: FilterContext, region: RegionInfo, group: Group): 
     if (found === undefined) continue;
     const others = found.others.flatMap(({ id }) => basic.getStore(holders.get(id) as number) ?? []);
     const taken = [...holders.values()];
-    const free = usable.filter((store) => !taken.includes(store.meta.id) && found.place.allows(store));
+    const free = usable
+      .filter((store) => !taken.includes(store.meta.id) && found.place.allows(store))
+      .filter(({ meta }) => hostAdmitsMove(context.cluster, region.meta, taken, { from: peer.storeId, to: meta.id }));
     holders.set(peer.id, chooseStore(context, peer, { place: found.place, others, free }, group));
   }
   return [...holders.values()];

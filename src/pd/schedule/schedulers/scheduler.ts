@@ -30,15 +30,16 @@ export interface Scheduler extends LeaderStop {
 /** Regions tried for one store and role. Source: pd randomRegionMaxRetry. */
 export const SAMPLE_REGIONS = 10;
 
-/**
- * Returns whether a region may be touched for balance: led, healthy, no operator on it, not split a
- * moment ago, not hot: balance-hot-region places hot ones by their load.
- */
+/** Returns whether a region is settled and not hot: balance-hot-region places the leaders of hot ones by their load. */
 export function isIdle(context: ScheduleContext, region: RegionInfo): boolean {
-  const { cluster, hot, operators, splits } = context;
+  const { cluster, hot } = context;
   const { hotRegionCacheHitsThreshold: degree } = cluster.config;
+  return !hot.isHot(region.meta.id, degree, cluster.nowMs()) && isSettled(context, region);
+}
+
+/** Returns whether a region may be touched for balance: led, healthy, no operator on it, not split a moment ago. */
+export function isSettled({ cluster, operators, splits }: ScheduleContext, region: RegionInfo): boolean {
   return (
-    !hot.isHot(region.meta.id, degree, cluster.nowMs()) &&
     !splits.has(region.meta.id, cluster.nowMs()) &&
     region.leader !== undefined &&
     operators.get(region.meta.id) === undefined &&

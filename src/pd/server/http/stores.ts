@@ -34,8 +34,10 @@ async function changeState(
   const switches = ["shrink", "check"].map((name) => SWITCH.get(query.get(name)));
   if (switches.includes(undefined)) return fail(400, "shrink and check must be true or false");
   const [shrinks = false, isCheck = false] = switches;
+  const fellows = query.getAll("with").map(parseId);
+  if (!fellows.every((it) => it !== undefined)) return fail(400, "with must be the id of a store");
   const physicallyDestroyed = query.has("force");
-  const wrong = await cluster.removeStore(id, { physicallyDestroyed, shrinks, isCheck });
+  const wrong = await cluster.removeStore(id, { physicallyDestroyed, shrinks, fellows, isCheck });
   return wrong === undefined ? ok("The store is set as Offline.") : refused(wrong, text);
 }
 

@@ -29,6 +29,7 @@ export class Scheduling implements ScheduleCluster {
   readonly coordinator: Coordinator;
   config: ScheduleConfig;
   placement: Placement = NO_PLACEMENT;
+  hasMachinePerHost = false;
   private readonly deps: SchedulingDeps;
 
   constructor(basic: BasicCluster, config: ScheduleConfig, deps: SchedulingDeps) {

@@ -115,12 +115,14 @@ export class Inspector {
         .map(({ id }) => [id, surveyed.find(({ store }) => store.id === id)]),
     );
     const [regions, replicasMax] = [allRegions(cluster), cluster.config.maxReplicas];
+    const holders = cluster.basic.getStores().filter(({ meta }) => staying.has(meta.id));
+    const possible = regions.reduce((most, { meta }) => Math.min(most, cluster.countHosts(meta, holders)), replicasMax);
     const verdict = verdictOf({
       nowMs: deps.clock.nowMs(),
       stores,
       regions,
       replicasMax,
-      copyProgress: this.progress.observe(regions, staying, replicasMax, deps.clock.monotonicMs()),
+      copyProgress: this.progress.observe(regions, staying, possible, deps.clock.monotonicMs()),
       pds,
       etcd: etcd?.isOwn ? withHealthOf(pds, etcd) : etcd,
       backup: this.backupFacts(pds),

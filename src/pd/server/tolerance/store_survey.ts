@@ -137,7 +137,7 @@ export class StoreSurvey {
     const limitMs = questionMs(this.patience());
     const [{ answer, certificateEndMs }, { answer: ready }, leaderless, disk] = await Promise.all([
       askTwice(address, "/status", this.tls, limitMs),
-      ask(address, "/ready", this.tls, limitMs),
+      ask(address, "/ready?own", this.tls, limitMs),
       this.read(address, "/leaderless", limitMs, (ids: number[]) => new Set(ids)),
       this.read(address, "/disk", limitMs, (json: DiskJson) => ({
         disk: troubleOf(json),

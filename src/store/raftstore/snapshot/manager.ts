@@ -5,7 +5,7 @@
  */
 import { assert, type Clock, type Logger, TikvError, type Timers } from "../../../base/index.js";
 import type { KeySpan, Region } from "../../../format/region/index.js";
-import { type JobScheduler, RateLimiter } from "../../jobs/index.js";
+import type { JobScheduler } from "../../jobs/index.js";
 import { type FeedGap, putGap } from "../../mvcc/index.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
 import type { WriteMemory } from "../shared/write_memory.js";
@@ -27,6 +27,7 @@ import { applySnapshot, spansOf } from "./apply.js";
 import { deleteSpan } from "./delete_range.js";
 import { parseSnapFileName, type SnapFiles, snapFileName } from "./files.js";
 import { SnapshotMetrics } from "./metrics.js";
+import { SnapshotPace } from "./pace.js";
 import { RangeJobs } from "./range_jobs.js";
 import { SnapshotReceiver } from "./receive.js";
 import { OutgoingSnapshots } from "./send.js";
@@ -75,7 +76,7 @@ export class RegionSnapshots implements SnapshotManager {
   private readonly received = new Map<string, { readonly sizeBytes: number; atMs: number; appliedBytes?: number }>();
   private readonly applying = new Map<number, string>();
   private readonly jobs = new RangeJobs(RANGE_JOBS_MAX);
-  private readonly receiveLimit: RateLimiter;
+  private readonly receiveLimit: SnapshotPace;
   private readonly closing = new AbortController();
   private cancelExpiry: (() => void) | undefined;
 
@@ -85,7 +86,7 @@ export class RegionSnapshots implements SnapshotManager {
   ) {
     const { clock, files } = deps;
     this.outgoing = new OutgoingSnapshots(options, { ...deps, metrics: this.metrics });
-    this.receiveLimit = new RateLimiter(options.snapIoMaxBytesPerSec, deps);
+    this.receiveLimit = new SnapshotPace(options.snapIoMaxBytesPerSec, deps);
     for (const { name, sizeBytes } of files.list()) {
       if (parseSnapFileName(name) === undefined) continue;
       this.received.set(name, { sizeBytes, atMs: clock.monotonicMs() });

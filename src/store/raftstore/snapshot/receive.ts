@@ -3,10 +3,11 @@
  * end. Not here: limits, and which snapshots are accepted (manager.ts).
  */
 import { assert, MIB } from "../../../base/index.js";
-import type { JobScheduler, RateLimiter } from "../../jobs/index.js";
+import type { JobScheduler } from "../../jobs/index.js";
 import type { SnapshotSink } from "../types/snapshot.js";
 import type { SnapFileWriter } from "./files.js";
 import type { StreamHead } from "./format.js";
+import type { SnapshotPace } from "./pace.js";
 import { StreamReader } from "./stream_reader.js";
 
 /**
@@ -16,7 +17,7 @@ import { StreamReader } from "./stream_reader.js";
 const QUEUED_MAX_BYTES = 8 * MIB;
 
 export interface ReceiverDeps {
-  readonly limit: RateLimiter;
+  readonly limit: SnapshotPace;
   readonly scheduler: JobScheduler;
   /** undefined if the snapshot is already here: chunks are then checked and dropped. */
   readonly file: SnapFileWriter | undefined;

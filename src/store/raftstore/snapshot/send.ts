@@ -6,7 +6,7 @@
 import { type Clock, errorMessage, type Logger, rethrowAssertion, type Timers } from "../../../base/index.js";
 import { dataRange } from "../../../format/codec/index.js";
 import type { Region } from "../../../format/region/index.js";
-import { type JobScheduler, RateLimiter } from "../../jobs/index.js";
+import type { JobScheduler } from "../../jobs/index.js";
 import { carriedGaps } from "../../mvcc/index.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
 import type { WriteMemory } from "../shared/write_memory.js";
@@ -16,6 +16,7 @@ import type { GeneratedSnapshot, GenerateRequest, SnapKey, SnapshotSource } from
 import { DATA_CFS } from "../types/snapshot.js";
 import { RegionReader } from "./build.js";
 import type { SnapshotMetrics } from "./metrics.js";
+import { SnapshotPace } from "./pace.js";
 import { encodeSnapshotData } from "./snapshot_data.js";
 
 /** Time after which an outgoing snapshot that nobody reads is closed. */
@@ -51,13 +52,13 @@ function sameKey(a: SnapKey, b: SnapKey): boolean {
 export class OutgoingSnapshots {
   /** All outgoing snapshots; each holds an engine snapshot. */
   private readonly all = new Set<Outgoing>();
-  private readonly limit: RateLimiter;
+  private readonly limit: SnapshotPace;
 
   constructor(
     private readonly options: SendOptions,
     private readonly deps: SendDeps,
   ) {
-    this.limit = new RateLimiter(options.snapIoMaxBytesPerSec, deps);
+    this.limit = new SnapshotPace(options.snapIoMaxBytesPerSec, deps);
   }
 
   /** Number of snapshots that wait to be sent or are being sent. */

@@ -46,7 +46,7 @@ export interface ReplicationOptions {
   readonly concurrentSendSnapLimit: number;
   readonly concurrentRecvSnapLimit: number;
   /**
-   * Bytes a second that snapshots may write, and bytes a second that they may send; 0 = no limit.
+   * Bytes a second that snapshots may write, and that they may send; 0 = automatic (../snapshot/pace.ts).
    */
   readonly snapIoMaxBytesPerSec: number;
   /** Bytes that all received snapshots together may take on disk; 0 = no limit. */
@@ -92,7 +92,7 @@ export const REPLICATION_DEFAULTS: ReplicationOptions = {
   maxApplyUnpersistedLogLimit: 1024,
   concurrentSendSnapLimit: 32,
   concurrentRecvSnapLimit: 32,
-  snapIoMaxBytesPerSec: 100 * MIB,
+  snapIoMaxBytesPerSec: 0,
   snapMaxTotalSizeBytes: 0,
   storeBatch: BATCH_CONFIG_DEFAULT,
   applyBatch: BATCH_CONFIG_DEFAULT,

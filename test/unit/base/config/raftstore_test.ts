@@ -48,7 +48,6 @@ const TIKV_DEFAULTS: Partial<TikvConfig> = {
   "coprocessor.region-split-keys": 2_560_000,
   "coprocessor.region-max-keys": 3_840_000,
   "server.raft-client-queue-size": 16_384,
-  "server.snap-io-max-bytes-per-sec": 100 * MIB,
 };
 
 function assertHas(config: TikvConfig, expected: Partial<TikvConfig>): void {

@@ -10,6 +10,7 @@ import {
   mergeLabels,
   NODE_STATE,
   type Refusal,
+  type Removal,
   registeredStore,
   removedStore,
   restoredStore,
@@ -206,23 +207,27 @@ test("bootstrap requests are checked in PD's order with PD's texts", () => {
 
 const three = (): StoreInfo[] => [1, 2, 3].map((id) => info(store(id, `h:${id}`)));
 
+/** The verdict of a cluster whose stores all have hosts of their own. */
+const removed = (id: number, stores: readonly StoreInfo[], replicas: number, removal: Removal): StoreInfo | Refusal =>
+  removedStore(id, stores, replicas, removal, () => stores.length > replicas);
+
 test("a store leaves only while enough others are up, unless it is lost anyway", () => {
   const stores = three();
-  const refused = removedStore(3, stores, 3, {});
+  const refused = removed(3, stores, 3, {});
   assert.match("message" in refused ? refused.message : "", /no extra up store/);
-  const free = removedStore(3, stores, 2, {}) as StoreInfo;
+  const free = removed(3, stores, 2, {}) as StoreInfo;
   assert.is(free.meta.state, STORE_STATE.offline);
   assert.is(free.meta.nodeState, NODE_STATE.removing);
   assert.not.ok(free.meta.physicallyDestroyed);
-  const lost = removedStore(3, stores, 3, { physicallyDestroyed: true });
+  const lost = removed(3, stores, 3, { physicallyDestroyed: true });
   assert.ok("meta" in lost && lost.meta.physicallyDestroyed);
-  assert.is((removedStore(9, stores, 1, {}) as Refusal).kind, "unknown");
+  assert.is((removed(9, stores, 1, {}) as Refusal).kind, "unknown");
   const gone = info(store(4, "h:4", REMOVED));
-  assert.is((removedStore(4, [...stores, gone], 1, {}) as Refusal).kind, "tombstone");
+  assert.is((removed(4, [...stores, gone], 1, {}) as Refusal).kind, "tombstone");
 });
 
 test("a store that leaves comes back unless it is destroyed or gone", () => {
-  const leaving = removedStore(3, three(), 2, {}) as StoreInfo;
+  const leaving = removed(3, three(), 2, {}) as StoreInfo;
   const back = restoredStore(3, leaving) as StoreInfo;
   assert.is(back.meta.state, STORE_STATE.up);
   assert.is(back.meta.nodeState, NODE_STATE.serving);

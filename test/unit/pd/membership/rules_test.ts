@@ -3,7 +3,7 @@ import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { hasStoreAt } from "../../../../src/cli/host/calls.js";
+import { runsStore } from "../../../../src/cli/host/calls.js";
 import { rutilepb } from "../../../../src/format/pb/index.js";
 import { readConflict, readHostFile, writeHostFile } from "../../../../src/pd/membership/host_file.js";
 import { admit, HOSTS_MAX } from "../../../../src/pd/membership/rules/admission.js";
@@ -14,6 +14,7 @@ import type { HostSetup, Inputs } from "../../../../src/pd/membership/rules/phas
 import {
   type HostRecord,
   type HostReport,
+  hasMachinePerHost,
   isBanned,
   NO_ROSTER,
   type Roster,
@@ -74,7 +75,7 @@ test("a report neither undoes a removal nor forgets the store", () => {
 test("a store that has lost its address is not taken for that of a host without a store", () => {
   const hosts = [host(1), host(2, { hasStore: false, storeAddress: "" })];
   assert.equal(
-    ["h1:20160", "h2:20160", ""].map((address) => hasStoreAt(hosts, address)),
+    ["h1:20160", "h2:20160", ""].map((address) => runsStore(hosts, [], { id: 1, address, regions: 0 })),
     [true, false, false],
   );
 });
@@ -222,6 +223,19 @@ test("a joining host advises a recovery only if its cluster stays without a lead
     answers.map(([ms, leader]) => advisesAt(ms, leader)),
     [false, false, false, false, false, true],
   );
+});
+
+test("addresses tell hosts apart if each `rutile start` has a machine of its own", () => {
+  const counts = (...hosts: Partial<HostRecord>[]): boolean =>
+    hasMachinePerHost({ ...THREE, hosts: hosts.map((it) => ({ ...host(1), hasStore: true, ...it })) });
+  const [first, beside] = [{ address: "h1:2379" }, { address: "h1:2479" }];
+  assert.ok(counts(first));
+  assert.ok(counts(first, { address: "h2:2379" }));
+  assert.ok(counts(first, first), "a replacement at the same address");
+  assert.ok(counts(first, { ...beside, state: "removed" }));
+  assert.ok(counts(first, { ...beside, hasStore: false }));
+  assert.not.ok(counts(first, beside), "a trial on one machine");
+  assert.not.ok(counts({ hasStore: false }), "PD and stores run apart");
 });
 
 test.run();

@@ -33,6 +33,32 @@ test("a region is hot after reports in a row; early reports change its rates in 
   assert.equal(hot.list("write", 2 * MINUTE_MS), [], "it cooled down");
 });
 
+test("a region at the edge of being hot stays what it is", () => {
+  const region = new ScheduleFixture().stores(3).region(1, { peers: "1 2 3" });
+  const hot = new HotRegions();
+  const isHotAt = (kibPerSecond: number): boolean => {
+    hot.observe(loaded(region, "read", kibPerSecond), 60, 0);
+    return hot.isHot(region.meta.id, 1, 0);
+  };
+  assert.equal([7, 9, 7, 5, 7].map(isHotAt), [false, true, true, false, false]);
+});
+
+test("a region keeps its heat when a new leader reports no load, and then follows that leader's reports", () => {
+  const fixture = new ScheduleFixture().stores(3);
+  const old = fixture.region(1, { peers: "1 2 3", leader: 1 });
+  const next = fixture.region(1, { peers: "1 2 3", leader: 2 });
+  const region = { ...next, stats: { ...next.stats, term: old.stats.term + 1n } };
+  const hot = new HotRegions();
+  for (let minute = 0; minute < 3; minute++) hot.observe(loaded(old, "read", 100), 60, minute * MINUTE_MS);
+  const nowMs = 2.5 * MINUTE_MS;
+  hot.observe(region, 3600, nowMs);
+  assert.equal(hot.list("read", nowMs), [
+    { region, bytes: 100 * KIB, keys: 0, weight: 12.5, weighedSeconds: 180, degree: 3, atMs: nowMs, ledSinceMs: nowMs },
+  ]);
+  hot.observe(region, 60, nowMs + MINUTE_MS);
+  assert.equal(hot.list("read", nowMs + MINUTE_MS), []);
+});
+
 /** A cluster of six stores whose regions, all led by store 1, have these loads. */
 class HotCluster {
   readonly fixture = new ScheduleFixture({
@@ -41,6 +67,7 @@ class HotCluster {
   });
   readonly peers = new Map<number, { ids: number[]; leader: number }>();
   moves = 0;
+  copies = 0;
 
   constructor(
     private readonly flow: "read" | "write",
@@ -92,6 +119,7 @@ class HotCluster {
         if (step.kind === "remove_peer") held.ids.splice(held.ids.indexOf(Number(step.storeId)), 1);
       }
       this.moves++;
+      if (operator.desc.startsWith("move-hot")) this.copies++;
       this.fixture.operators.cancel(operator.regionId, "done");
       this.report(id);
     }
@@ -120,6 +148,29 @@ test("writes spread over the stores that apply them", () => {
   const held = cluster.load("peer");
   assert.ok(Math.max(...held) <= 800, `${held} around 600`);
   assert.ok(Math.max(...cluster.load("leader")) <= 400, `${cluster.load("leader")} around 200`);
+});
+
+test("a load that wanders for ever has each region copied once at most", () => {
+  const loads = Array<number>(12).fill(0);
+  const cluster = new HotCluster("write", loads);
+  for (let round = 0; round < 20; round++) {
+    // The load goes wherever a store can be overloaded.
+    for (const [id, { ids }] of cluster.peers) loads[id - 1] = ids.includes(1 + (round % 6)) ? 100 : 0;
+    cluster.run(10);
+  }
+  assert.ok(cluster.copies > 0 && cluster.copies <= 12, `${cluster.copies} copies`);
+});
+
+test("moves go by the mean load of ten minutes, which a split begins anew", () => {
+  const region = new ScheduleFixture().stores(3).region(1, { peers: "1 2 3" });
+  const hot = new HotRegions();
+  const weightAfter = (reporting: RegionInfo, kibPerSecond: number): number | undefined => {
+    hot.observe(loaded(reporting, "write", kibPerSecond), 60, 0);
+    return hot.list("write", 0)[0]?.weight;
+  };
+  for (let minute = 0; minute < 20; minute++) weightAfter(region, 100);
+  assert.is(weightAfter(region, 200), 110);
+  assert.is(weightAfter({ ...region, meta: { ...region.meta, version: region.meta.version + 1 } }, 50), 50);
 });
 
 test("one region that makes most of the load stays where it is", () => {

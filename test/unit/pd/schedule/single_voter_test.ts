@@ -56,6 +56,18 @@ for (const restarts of [false, true]) {
   });
 }
 
+test("a third store gets its learner while the second one still copies", async () => {
+  const cluster = await new GrowingCluster({ seed }).found(1, 1);
+  cluster.copyMs = 60_000;
+  await cluster.grow();
+  await cluster.until(cluster.copyMs, "a learner", () => cluster.shapes === "1 2l");
+  await cluster.grow();
+  await cluster.until(cluster.copyMs / 2, "two learners", () => cluster.shapes === "1 2l 3l");
+  await cluster.run(cluster.copyMs / 2);
+  assert.is(cluster.shapes, "1 2l 3l", "no vote before the copies have ended");
+  await cluster.restsAt("1 2 3");
+});
+
 test("both come at once also without enable-joint-consensus; five replicas come after three", async () => {
   const config = { enableJointConsensus: false, maxReplicas: 5 };
   await (await new GrowingCluster({ seed, config }).found(5)).restsAt("1 2 3 4 5");
