@@ -187,10 +187,7 @@ export class PdFakeCluster {
     store.nextHeartbeatMs = this.nowMs;
     for (const region of this.regions.values()) {
       const peer = region.peerOn(storeId);
-      if (peer === undefined) continue;
-      this.catchUp(region, peer.id);
-      // Its leader reports that it lags.
-      this.nextReportMs.delete(region.meta.id);
+      if (peer !== undefined) this.catchUp(region, peer.id);
     }
   }
 
@@ -350,7 +347,7 @@ export class PdFakeCluster {
     if (order.changePeers !== undefined && order.confVer === region.meta.confVer) {
       const { meta } = region;
       const before = new Set(meta.peers.map(({ id }) => id));
-      if (!region.change(order.changePeers, isAlive)) return;
+      if (region.promotesLagging(order.changePeers, this.nowMs) || !region.change(order.changePeers, isAlive)) return;
       this.onChange(region, meta);
       for (const { id } of region.meta.peers) if (!before.has(id)) this.catchUp(region, id);
     }

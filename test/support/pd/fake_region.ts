@@ -48,6 +48,13 @@ export class FakeRegion {
     return isMajority(old) && isMajority(next);
   }
 
+  /** Returns whether a lone voter would give votes only to learners that lag, which a leader refuses. */
+  promotesLagging(changes: readonly PeerChange[], nowMs: number): boolean {
+    const promoted = changes.filter(({ peer, type }) => type === 0 && this.peerOn(peer.storeId) !== undefined);
+    const isLone = this.meta.peers.filter((peer) => !isLearner(peer)).length === 1;
+    return isLone && promoted.length > 0 && promoted.every(({ peer }) => this.isPending(peer, nowMs));
+  }
+
   /** Applies the changes of one order; false if the leader would refuse to propose them. */
   change(changes: readonly PeerChange[], isAlive: (storeId: number) => boolean): boolean {
     const joint = inJointState(this.meta.peers);

@@ -113,12 +113,13 @@ function roleFits(type: PeerChange["type"], peer: PeerInfo): boolean {
 
 /**
  * A quorum of the new members must have the log up to the first entry still kept, else the group
- * could commit nothing until a snapshot was sent. A group of one voter is always safe: it can send
- * that snapshot.
+ * could commit nothing until a snapshot was sent. A group of one voter may still add a new peer as a voter, as in
+ * TiKV. But it promotes no learner that lags: PD's knowledge of that can be a minute old.
  */
 function checkSafety(view: LeaderView, after: Region): RegionError | undefined {
-  const before = confStateOf(view.region);
-  if (before.voters.length === 1 && before.votersOutgoing.length === 0) return undefined;
+  const { learners, voters, votersOutgoing } = confStateOf(view.region);
+  const promotes = confStateOf(after).voters.some((id) => learners.includes(id));
+  if (voters.length === 1 && votersOutgoing.length === 0 && !promotes) return undefined;
   const promoted = committedBy(confStateOf(after), view);
   if (promoted >= view.truncatedIndex) return undefined;
   return refusal(

@@ -73,6 +73,17 @@ const ROWS: readonly Row[] = [
   },
   { name: "a joint state is left", view: { region: JOINT }, changes: [] },
   {
+    name: "a lone voter promotes no learner that needs a snapshot",
+    view: { region: regionOf(SELF, peer(12, learner)), match: onlySelfAnd12(49) },
+    changes: [change(ADD, peer(12)), change(ADD_LEARNER, { ...SELF, role: learner })],
+    refused: /unsafe to perform conf change/,
+  },
+  {
+    name: "a lone voter promotes a learner that has the log",
+    view: { region: regionOf(SELF, peer(12, learner)), match: onlySelfAnd12(50) },
+    changes: [change(ADD, peer(12)), change(ADD_LEARNER, { ...SELF, role: learner })],
+  },
+  {
     name: "one change at a time",
     view: { pendingConfIndex: 101 },
     changes: [change(REMOVE, peer(13))],
