@@ -11,25 +11,38 @@ type HostOf = (store: StoreInfo) => string | Id;
  * may want two replicas there.
  *
  * Addresses only suggest that further stores share a machine. So they count only where no labels say better, and
- * only while the region has one voter: then a wrong guess never costs a region the copies that it has.
+ * only while the region has one voter. Such a guess keeps a region from further copies, and never deletes one.
  */
-function hostRule({ basic, config, hasMachinePerHost, placement }: ScheduleCluster, region: Region): HostOf {
+function hostRule(cluster: ScheduleCluster, region: Region, mayGuess = true): HostOf {
+  const { basic, config, hasMachinePerHost, placement } = cluster;
   if (placement.rulesOf(region) !== undefined) return ({ meta }) => meta.id;
   const isByAddress = hasMachinePerHost && config.locationLabels.length === 0 && voters(region).length === 1;
-  if (!isByAddress) return ({ meta }) => groupOf(meta);
+  if (!isByAddress || !mayGuess) return ({ meta }) => groupOf(meta);
   // After a move, the stores of one `rutile start` report their new addresses one by one.
   return (store) => hostOfStore(basic.getStore(groupOf(store.meta)) ?? store);
 }
 
 /** Returns whether one of `holders` is on the host of the store. */
-export function sharesHost(cluster: ScheduleCluster, region: Region, holders: readonly Id[], storeId: Id): boolean {
-  const rule = hostRule(cluster, region);
+export function sharesHost(
+  cluster: ScheduleCluster,
+  region: Region,
+  holders: readonly Id[],
+  storeId: Id,
+  mayGuess = true,
+): boolean {
+  const rule = hostRule(cluster, region, mayGuess);
   const hostOf = (id: Id): string | Id => {
     const store = cluster.basic.getStore(id);
     return store === undefined ? id : rule(store);
   };
   const host = hostOf(storeId);
   return holders.some((id) => hostOf(id) === host);
+}
+
+/** Returns whether the host of the replica on a store has another replica of the region. */
+export function isBesideAnother(cluster: ScheduleCluster, region: Region, storeId: Id, mayGuess = true): boolean {
+  const others = storeIds(region).filter((id) => id !== storeId);
+  return sharesHost(cluster, region, others, storeId, mayGuess);
 }
 
 /** Returns whether the replica on `from`, one of `holders`, may move to `to`. Within its host it always may. */

@@ -1,11 +1,11 @@
 /**
- * Host checker: a replica moves between the stores of its host (../hosts.ts), and a host keeps no learner beside
- * another replica. It precedes the other checkers of replicas, which would give such a learner a vote. PURE.
+ * Host checker: a replica moves between the stores of its host (../hosts.ts), and one `rutile start` keeps no
+ * learner beside another replica. It precedes the other checkers of replicas, which would give it a vote. PURE.
  */
 import type { PeerInfo } from "../../../format/region/index.js";
 import { isCaughtUp, learners, type RegionInfo } from "../../core/index.js";
 import { movePeerOperator, removePeerOperator } from "../create_operator.js";
-import { sharesHost } from "../hosts.js";
+import { isBesideAnother } from "../hosts.js";
 import type { Operator } from "../operator.js";
 import { checkStore } from "../steps.js";
 import { type CheckContext, reported } from "./context.js";
@@ -22,10 +22,7 @@ export function checkHosts(context: CheckContext, region: RegionInfo): Operator 
 /** Such a learner is left when a move within its host has ended halfway. */
 function removeSurplus(context: CheckContext, region: RegionInfo): Operator | undefined {
   const { cluster } = context;
-  const surplus = learners(region.meta).filter((peer) => {
-    const others = region.meta.peers.filter((other) => other !== peer).map(({ storeId }) => storeId);
-    return sharesHost(cluster, region.meta, others, peer.storeId);
-  });
+  const surplus = learners(region.meta).filter(({ storeId }) => isBesideAnother(cluster, region.meta, storeId, false));
   const isIll = ({ id, storeId }: PeerInfo): boolean =>
     !isCaughtUp(region, id) || checkStore(cluster, storeId) !== undefined;
   const old = surplus.find(isIll) ?? surplus.at(-1);

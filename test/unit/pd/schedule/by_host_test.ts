@@ -98,6 +98,18 @@ test("stores that were started by hand join the host at their address, so no sec
   assert.is(await cluster.rest(), "ABC");
 });
 
+test("an upgrade deletes no second copy at the same address, and that copy gives way to a third host", async () => {
+  let isUpgraded = false;
+  const cluster = await new HostsCluster({ seed, isByHand: true, hasMachinePerHost: () => isUpgraded }).found("aa");
+  assert.is(await cluster.rest(), "Aa");
+  isUpgraded = true;
+  assert.is(await cluster.rest(), "Aa");
+  await cluster.add("b");
+  assert.is(await cluster.rest(), "Aab");
+  await cluster.add("c");
+  assert.is(await cluster.rest(), "ABC");
+});
+
 for (const [hosts, shape] of [
   ["aaa", "AAA"],
   ["aab", "AAB"],
