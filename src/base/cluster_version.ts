@@ -10,7 +10,9 @@ export const OLDEST_RELEASE = "0.8.0";
 const OLDEST_CLUSTER_VERSION = 2;
 
 /** PERSISTED: do not renumber. Each version includes the lower ones. */
-const OWN_CLUSTER_VERSION = 2;
+const OWN_CLUSTER_VERSION = 3;
+/** From this version on, the PD beside a store counts the stores of `--stores` as one host. */
+export const HOSTS_CLUSTER_VERSION = 3;
 
 /** PERSISTED: the names in PD's answer to Agree that carry state; see FeedTerms. */
 export const RAW_FEED = "raw-feed";

@@ -23,7 +23,7 @@ import {
   nodeDirs,
   refuseLostPd,
 } from "./layout.js";
-import { checkReach, planStores } from "./local/extra_plan.js";
+import { checkJoin, planStores } from "./local/extra_plan.js";
 import { ExtraStores } from "./local/extra_stores.js";
 import { isOnlyStoreDown, missingMajority } from "./local/majority.js";
 import { closeClusterOnce } from "./private_dirs.js";
@@ -132,7 +132,7 @@ export async function runStart(
       },
     );
     if (store !== undefined) agent?.setStore(store.address, store.keyMode);
-    await checkReach(plan, pd.advertisedAddress, store);
+    await checkJoin(plan, pd, store);
     if (others !== undefined) env.shutdown.add("extra stores", async () => others.beginStop());
     const othersTried = others?.start(pd, { pdEndpoints, first: store });
     // The lock of PD stands for the whole directory only if PD lies in it.

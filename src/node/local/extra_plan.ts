@@ -12,11 +12,13 @@ import {
   type Variables,
   variableOf,
 } from "../../base/config/index.js";
-import { formatSize, MIB, TikvError } from "../../base/index.js";
+import { clusterVersionIn, formatSize, HOSTS_CLUSTER_VERSION, MIB, TikvError } from "../../base/index.js";
 import { GROUP_LABEL } from "../../format/region/index.js";
+import { PdClient } from "../../pd_client/index.js";
 import { connects } from "../../rpc/tls/index.js";
 import { keysOfMode } from "../key_mode.js";
 import { extraStoreDir, extraStoresIn, type NodeDirs, storeName } from "../layout.js";
+import type { PdNode } from "../pd_node.js";
 import type { TikvNode } from "../tikv_node.js";
 import { memberFile } from "./child.js";
 import { inheritedKeys } from "./inherited_keys.js";
@@ -61,6 +63,8 @@ export function planStores({ base, store }: NodeDirs, count: number | undefined)
   throw refusal(wanted, `${what}; run fewer stores, or raise the memory limit`);
 }
 
+export type OwnPd = Pick<PdNode, "advertisedAddress" | "clientTls">;
+
 /** The running parts of the parent that an extra store depends on. */
 export interface Beside {
   readonly pdEndpoints: readonly string[];
@@ -68,24 +72,30 @@ export interface Beside {
   readonly first: Pick<TikvNode, "id" | "address" | "keyMode"> | undefined;
 }
 
+/** Returns why the cluster cannot take extra stores yet: any host may lead PD, and 0.8.0 would give each store a vote. */
+async function whyNotUpgraded({ advertisedAddress, clientTls }: OwnPd): Promise<string | undefined> {
+  const pd = new PdClient({ endpoints: [advertisedAddress], tls: clientTls });
+  const stores = await pd.getAllStores().finally(() => pd.close());
+  if (!stores.ok) return `PD does not list the stores (${stores.error.message}); try again`;
+  const old = stores.value.find((it) => !it.removed && clusterVersionIn(it.gitHash) < HOSTS_CLUSTER_VERSION);
+  return old && `store ${old.id} has not run this version yet; omit --stores until it is upgraded or removed`;
+}
+
+async function whyUnreachable(address: string): Promise<string | undefined> {
+  if (await connects(address, CONNECT_LIMIT_MS)) return undefined;
+  const what = `the stores call each other at the advertised addresses, but ${address} cannot be reached from here`;
+  return `${what}; advertise addresses that can (in Docker, use --network host), or omit --stores`;
+}
+
 /**
- * Throws RUTILE:Start:Unsupported if new stores could not reach the parent, as behind mapped ports. Their folders must
- * not be made then: a store that cannot reach PD cannot leave either.
+ * Throws RUTILE:Start:Unsupported if new stores could not reach the parent, as behind mapped ports, or must not join
+ * yet. Their folders must not be made then: a store that cannot reach PD cannot leave either.
  */
-export async function checkReach(
-  plan: readonly PlannedStore[],
-  pdAddress: string,
-  first: Beside["first"],
-): Promise<void> {
+export async function checkJoin(plan: readonly PlannedStore[], pd: OwnPd, first: Beside["first"]): Promise<void> {
   if (first === undefined || plan.every(({ fate }) => fate !== "new")) return;
-  for (const address of [pdAddress, first.address]) {
-    if (await connects(address, CONNECT_LIMIT_MS)) continue;
-    const what = `the stores call each other at the advertised addresses, but ${address} cannot be reached from here`;
-    throw refusal(
-      plan.length + 1,
-      `${what}; advertise addresses that can (in Docker, use --network host), or omit --stores`,
-    );
-  }
+  const why =
+    (await whyUnreachable(pd.advertisedAddress)) ?? (await whyUnreachable(first.address)) ?? (await whyNotUpgraded(pd));
+  if (why !== undefined) throw refusal(plan.length + 1, why);
 }
 
 const ADDRESS_KEYS = [

@@ -15,11 +15,10 @@ import { askHttp, type HttpAnswer } from "../../rpc/tls/index.js";
 import type { OtherStores } from "../../store/status/index.js";
 import { stderrLines } from "../log/lines.js";
 import { mergeMetrics } from "../metrics/merge.js";
-import type { PdNode } from "../pd_node.js";
 import type { Environment } from "../process/environment.js";
 import type { ReadyInfo } from "../process/ready_file.js";
 import { ChildServer, exitText } from "./child.js";
-import { type Beside, type PlannedStore, variablesOf } from "./extra_plan.js";
+import { type Beside, type OwnPd, type PlannedStore, variablesOf } from "./extra_plan.js";
 
 /** The pause before a restart doubles, and begins anew when a process has lived for the longest pause. */
 const RESTART_PAUSE_MS = { first: 250, longest: 10_000 };
@@ -30,8 +29,6 @@ const REMOVAL_PAUSE_MS = 1000;
 const NOT_YET = 503;
 /** Each is below the default timeout of those who ask the host: the kubelet's 1 s, and Prometheus' 10 s. */
 const ANSWER_LIMIT_MS = { "/ready": 800, "/metrics": 5000 };
-
-type OwnPd = Pick<PdNode, "advertisedAddress" | "clientTls">;
 
 interface Member extends Omit<PlannedStore, "fate"> {
   fate: PlannedStore["fate"];

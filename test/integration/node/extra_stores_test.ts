@@ -9,6 +9,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { open } from "../../../src/open/index.js";
+import { PdClient } from "../../../src/pd_client/index.js";
 import { askHttp, type HttpAnswer, newSecret } from "../../../src/rpc/tls/index.js";
 import { eventually } from "../../support/eventually.js";
 import { freePort } from "../../support/free_ports.js";
@@ -190,6 +191,20 @@ story.step("behind mapped ports no store is added, and the start does not wait f
   host = new Rutile(line);
   assert.match(`${(await host.ready()).not_ready}`, "store-2 is still starting");
   assert.is((await host.stop()).code, 0, host.stderr);
+});
+
+story.step("no store is added while the cluster has a store of 0.8.0", async () => {
+  const line = ["start", ...ANY_PORTS, "--data-dir", join(root, "mixed")];
+  host = new Rutile(line);
+  const pd = new PdClient({ endpoints: [`${(await host.ready()).pd}`] });
+  const [stores, id] = [await pd.getAllStores(), await pd.allocId()];
+  assert.ok(stores.ok && id.ok && stores.value[0]);
+  const old = { ...stores.value[0], id: id.value, address: "127.0.0.1:1", gitHash: "rutile-0.8.0.cluster-2" };
+  assert.ok((await pd.putStore(old).finally(() => pd.close())).ok);
+  await host.stop();
+  const refused = await runRutile([...line, "--stores", "2"]);
+  assert.match(refused.stderr, `--stores 2: store ${id.value} has not run this version yet`);
+  assert.not.ok(existsSync(join(root, "mixed", "extra-stores")));
 });
 
 story.step("a store whose port is taken says so, and can still be removed", async () => {

@@ -38,7 +38,7 @@ async function agree(pd: TestPd, ...wanted: string[]): Promise<string> {
 test("a build id has the cluster version where 0.8.0 looks for it", () => {
   assert.match(BUILD_ID, /^rutile-.*\.cluster-(\d+)/);
   const ids = [...TOO_OLD, OF_TIKV, OF_0_8, BUILD_ID, buildIdIn(2), "rutile-1.2.0+cluster.cluster-10.keys-V1"];
-  assert.equal(ids.map(clusterVersionIn), [0, 0, 0, 0, 2, 2, 2, 10]);
+  assert.equal(ids.map(clusterVersionIn), [0, 0, 0, 0, 2, 3, 3, 10]);
 });
 
 test("versions are compared by their numbers", () => {
