@@ -132,11 +132,12 @@ async function timestampFor(context: CtlContext, place: BackupLocation, time: Po
   if (time.kind !== "age") return time.ts;
   const ownTs = composeTs(BigInt(Date.now()), 0n);
   const { spans } = await overviewOf(await continuousAt(place), false);
-  const newest = spans.findLast(({ isBranch }) => !isBranch);
-  if (newest === undefined || newest.lastTs <= ownTs) return timestampAt(time, ownTs);
-  const newestText = `the newest point in time, ${timeOf(newest.lastTs)},`;
-  context.note(`${newestText} is ahead of this machine's clock; the age is counted back from that point`);
-  return timestampAt(time, newest.lastTs);
+  const nowTs = spans.reduce((ts, { lastTs }) => (lastTs > ts ? lastTs : ts), ownTs);
+  if (nowTs > ownTs) {
+    const newestText = `the newest point in time, ${timeOf(nowTs)},`;
+    context.note(`${newestText} is ahead of this machine's clock; the age is counted back from that point`);
+  }
+  return timestampAt(time, nowTs);
 }
 
 /** Returns the flags of ctl that name files, for the command that goes on. */

@@ -5,6 +5,7 @@
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { open } from "../../../../src/open/index.js";
@@ -79,6 +80,10 @@ test("an original that was only stopped takes its target back, and both are told
   await shop.with((db) => db.put("a", "laptop again"), laptop);
   assert.match(shop.warnings().join(), /generation 2, which is a branch/);
   assert.equal(await restored(shop.target), ["a=2"]);
+  // Only the branch shows how far this machine's clock is behind.
+  const now = mock.method(Date, "now", () => 0);
+  const pairs = await restored(shop.target, "--generation", "2", "--at", "1ms").finally(() => now.mock.restore());
+  assert.match(`${pairs}`, /^a=laptop/);
 });
 
 test("a restore of another backup is a stranger, and a slip in the target can be taken back", async () => {
