@@ -16,3 +16,4 @@ export {
   type Timer,
 } from "./timer.js";
 export { afterPoll, atTurnEnd } from "./turn.js";
+export { loopUtilization } from "./utilization.js";

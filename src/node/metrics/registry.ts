@@ -3,10 +3,9 @@
  * process, event-loop and GC metrics of Node. One registry for the process, and one for each role
  * that has a port of its own.
  */
-import { performance } from "node:perf_hooks";
 import * as prom from "prom-client";
 import type { Counter, Gauge, Histogram, MetricOptions, MetricsRegistry } from "../../base/index.js";
-import { runningTimers } from "../../base/timers/index.js";
+import { loopUtilization, runningTimers } from "../../base/timers/index.js";
 import { CountedHistogram } from "./histogram.js";
 
 /** Milliseconds between samples of the event-loop delay; finer ones cost idle CPU. */
@@ -94,11 +93,9 @@ export class PromMetrics implements MetricsRegistry {
       help: "Share of the time since the last scrape in which the event loop was busy.",
     });
     const timers = this.gauge({ name: "rutile_timers", help: "Timers that run." });
-    let last = performance.eventLoopUtilization();
+    const sinceScrape = loopUtilization();
     this.onCollect(() => {
-      const now = performance.eventLoopUtilization();
-      utilization.set(performance.eventLoopUtilization(now, last).utilization);
-      last = now;
+      utilization.set(sinceScrape());
       timers.set(runningTimers());
     });
   }

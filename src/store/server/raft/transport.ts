@@ -6,7 +6,7 @@ import { performance } from "node:perf_hooks";
 import type { ServerInterceptor, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Logger, MetricsRegistry, Timers } from "../../../base/index.js";
 import type { Kernels } from "../../../base/kernel/index.js";
-import { afterPoll } from "../../../base/timers/index.js";
+import { afterPoll, loopUtilization } from "../../../base/timers/index.js";
 import { directRequests } from "../../../rpc/grpc/index.js";
 import type { ClientTls } from "../../../rpc/tls/index.js";
 import {
@@ -71,15 +71,13 @@ const UTILIZATION_WINDOW_MS = 100;
 
 /** Returns a function that returns how busy this thread's event loop was, 0 to 1. */
 function eventLoopUtilization(): () => number {
-  let since = performance.eventLoopUtilization();
+  const measure = loopUtilization();
   let sinceMs = performance.now();
   let last = 0;
   return () => {
     const now = performance.now();
     if (now - sinceMs < UTILIZATION_WINDOW_MS) return last;
-    const current = performance.eventLoopUtilization();
-    last = performance.eventLoopUtilization(current, since).utilization;
-    since = current;
+    last = measure();
     sinceMs = now;
     return last;
   };
