@@ -33,6 +33,7 @@ function regionOptions(config: TikvConfig): Partial<ReplicationOptions> {
     regionMaxSizeBytes: config["coprocessor.region-max-size"],
     regionSplitKeys: config["coprocessor.region-split-keys"],
     regionMaxKeys: config["coprocessor.region-max-keys"],
+    openRegionMaxSizeBytes: config["coprocessor.open-region-max-size"],
     batchSplitLimit: config["coprocessor.batch-split-limit"],
     hibernateRegions: config["raftstore.hibernate-regions"],
     rightDeriveWhenSplit: config["raftstore.right-derive-when-split"],

@@ -19,7 +19,7 @@ import {
 } from "../base/config/index.js";
 import { assert, formatSize, Prng, reportedElsewhere } from "../base/index.js";
 import { type Kernels, loadKernels } from "../base/kernel/index.js";
-import { realTimers } from "../base/timers/index.js";
+import { loopUtilization, realTimers } from "../base/timers/index.js";
 import { type Engine, openEngine, type ReadOnlyOptions } from "../engine/index.js";
 import { OWN_CALLER } from "../format/region/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
@@ -44,7 +44,13 @@ import {
   type TikvListener,
 } from "../store/server/index.js";
 import { listenStatus, type OtherStores, type StatusSources } from "../store/status/index.js";
-import { KeyLoad, type OpenDeadlockTransport, type RunningStore, startStore } from "../store/storage/index.js";
+import {
+  KeyLoad,
+  LoadWatch,
+  type OpenDeadlockTransport,
+  type RunningStore,
+  startStore,
+} from "../store/storage/index.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { type StoreFacts, storeConfigJson } from "./effective_config.js";
 import { inKeyModeOf } from "./key_mode.js";
@@ -59,6 +65,7 @@ import { checkDataDir } from "./process/startup_checks.js";
 import { startResolvedTsReports } from "./resolved_ts_reports.js";
 import {
   engineOptions,
+  loadWatchOptions,
   raftstoreOptions,
   raftTransportOptions,
   serverOptions,
@@ -148,7 +155,9 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
   env.addOwnAddress(address, listenAddress);
   const addresses = { addr: listenAddress, advertiseAddr: address };
   const facts = { ...addresses, dataDir, pdEndpoints, binding: engine.binding };
-  const keyLoad = new KeyLoad({ clock, timers: realTimers, prng: randomPrng() });
+  const watchDeps = { clock, prng: randomPrng(), utilization: loopUtilization() };
+  const loadWatch = new LoadWatch(live.follow(loadWatchOptions), watchDeps);
+  const keyLoad = new KeyLoad({ clock, timers: realTimers, prng: randomPrng(), watch: loadWatch });
   shutdown.add("samples of keys", async () => keyLoad.stop());
   const openStatus = () => bindStatus(config, { facts, keyLoad, live, others: options.others, running, tls }, env);
   const statusAddress = serve === undefined ? await openStatus() : config["server.status-addr"];
@@ -173,6 +182,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
       timers: realTimers,
       prng: randomPrng(),
       keyLoad,
+      loadWatch,
       beforeJoining: async () => {
         // A store without a port has no clients with certificates.
         if (serve === undefined && omitsRules(config, given)) await refuseRulesOfLeader(pd, logger, signal);

@@ -10,7 +10,7 @@ import {
   SERVER_DEFAULTS,
   type ServerOptions,
 } from "../store/server/index.js";
-import { apiVersionOf, STORAGE_DEFAULTS, type StorageOptions } from "../store/storage/index.js";
+import { apiVersionOf, type LoadWatchOptions, STORAGE_DEFAULTS, type StorageOptions } from "../store/storage/index.js";
 import { fileShares } from "./process/open_files.js";
 import { replicationOptions } from "./replication_options.js";
 
@@ -112,6 +112,18 @@ export function storageOptions(config: TikvConfig, memoryBytes = Infinity): Stor
   };
 }
 
+/** Options of the splits by load. */
+export function loadWatchOptions(config: TikvConfig): LoadWatchOptions {
+  return {
+    busyShare: config["split.region-cpu-overload-threshold-ratio"],
+    keysPerSecond: config["split.qps-threshold"],
+    bytesPerSecond: config["split.byte-threshold"],
+    balanceScore: config["split.split-balance-score"],
+    containedScore: config["split.split-contained-score"],
+    encodesRawKeys: config["storage.api-version"] === 2,
+  };
+}
+
 function txnOptions(config: TikvConfig): StorageOptions["txn"] {
   return {
     memoryQuotaBytes: config["storage.memory-quota"],
@@ -188,5 +200,6 @@ export function withoutUpkeep(config: TikvConfig): TikvConfig {
     "raftstore.region-compact-check-interval": 0,
     "coprocessor.region-max-size": never,
     "coprocessor.region-max-keys": never,
+    "coprocessor.open-region-max-size": 0,
   };
 }

@@ -11,6 +11,7 @@ import {
 } from "../format/pb/index.js";
 import {
   idFromPb,
+  loopLoadToPb,
   type PdReply,
   PEER_ROLE,
   type PeerInfo,
@@ -88,12 +89,14 @@ export function storeRecord(store: metapb.Store): StoreRecord {
   };
 }
 
-/** Returns pdpb.StoreStats of a store's figures. */
-export function storeStatsMessage(stats: StoreStats): pdpb.IStoreStats {
-  const { interval, isSteppingAside: _, ...figures } = stats;
+/** Returns the heartbeat of a store, without its header. */
+export function storeHeartbeatMessage(stats: StoreStats): pdpb.IStoreHeartbeatRequest {
+  const { interval, isSteppingAside = false, loopLoad, openRegionMaxSize = 0, ...figures } = stats;
   return {
-    ...figures,
-    interval: { startTimestamp: interval.start, endTimestamp: interval.end },
+    stats: { ...figures, interval: { startTimestamp: interval.start, endTimestamp: interval.end } },
+    isSteppingAside,
+    openRegionMaxSize,
+    loopLoad: loopLoad === undefined ? null : loopLoadToPb(loopLoad),
   };
 }
 

@@ -14,7 +14,7 @@ import { fromBigInt, methodInfo, pdpb } from "../format/pb/index.js";
 import type { PdReply, RegionOrder, RegionReport, StoreStats } from "../format/region/index.js";
 import { type PdCaller, requestHeader } from "./caller.js";
 import type { CallFailure } from "./channel.js";
-import { converted, regionHeartbeatMessage, storeStatsMessage } from "./convert.js";
+import { converted, regionHeartbeatMessage, storeHeartbeatMessage } from "./convert.js";
 import { headerFailure, unavailable } from "./failure.js";
 import type { Leader } from "./members.js";
 import { regionOrder } from "./order.js";
@@ -36,9 +36,8 @@ export async function storeHeartbeat(
   onRecovery: () => void,
 ): Promise<PdReply<void>> {
   caller.members.watchLeader();
-  const message = storeStatsMessage(stats);
-  const { isSteppingAside = false } = stats;
-  const reply = await caller.call(STORE_HEARTBEAT, (header) => ({ header, stats: message, isSteppingAside }));
+  const message = storeHeartbeatMessage(stats);
+  const reply = await caller.call(STORE_HEARTBEAT, (header) => ({ header, ...message }));
   if (reply.ok && reply.value.requireDetailedReport) onRecovery();
   return reply.ok ? ok(undefined) : reply;
 }

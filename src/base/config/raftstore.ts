@@ -192,6 +192,14 @@ export const RAFTSTORE_FIELDS = {
   "coprocessor.region-max-keys": online(
     int(3_840_000, 1, COUNT_MAX, "Key count above which a Region is split; the default is 3/2 of region-split-keys."),
   ),
+  "coprocessor.open-region-max-size": online(
+    size(
+      "2GiB",
+      "0B",
+      "1TiB",
+      "Replaces Region sizes and key counts once open() has written; 0B = never, the default if you set one of them.",
+    ),
+  ),
   "coprocessor.batch-split-limit": online(int(10, 1, 1000, "Maximum Regions that one split adds.")),
 } as const;
 
@@ -229,6 +237,14 @@ const FOLLOWING: Partial<Record<keyof RaftValues, (values: RaftValues) => number
   "coprocessor.region-max-keys": (v) => Math.floor((v["coprocessor.region-split-keys"] * 3) / 2),
 };
 
+const OPEN_SIZE = "coprocessor.open-region-max-size";
+const REGION_SIZES: readonly (keyof RaftValues)[] = [
+  "coprocessor.region-split-size",
+  "coprocessor.region-max-size",
+  "coprocessor.region-split-keys",
+  "coprocessor.region-max-keys",
+];
+
 /**
  * Returns `values` with the defaults that follow other keys filled in. A key that the file or a flag
  * set stays as it is.
@@ -241,6 +257,7 @@ export function followDefaults<V extends RaftValues>(values: V, given: ReadonlyS
   // A user who sets a timer of elections has chosen how long a leader may be silent.
   if (!given.has(LIVENESS) && ELECTION_TIMERS.some((key) => given.has(key)))
     filled[LIVENESS] = electionTimeoutMs(values);
+  if (!given.has(OPEN_SIZE) && REGION_SIZES.some((key) => given.has(key))) filled[OPEN_SIZE] = 0;
   return filled as V;
 }
 
@@ -290,6 +307,11 @@ const RELATIONS: readonly Relation[] = [
   atMost("raftstore.region-split-check-diff", "coprocessor.region-split-size"),
   atMost("coprocessor.region-split-size", "coprocessor.region-max-size"),
   atMost("coprocessor.region-split-keys", "coprocessor.region-max-keys"),
+  {
+    key: OPEN_SIZE,
+    holds: (v) => v[OPEN_SIZE] === 0 || REGION_SIZES.every((key) => v[key] === RAFTSTORE_FIELDS[key].defaultValue),
+    expected: () => "0B, because it would replace the size or key count of Regions that is set too",
+  },
 ];
 
 /** Returns every relation that `values`, with its defaults filled in, does not keep. */

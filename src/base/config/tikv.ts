@@ -25,6 +25,7 @@ import {
   type Values,
 } from "./schema.js";
 import { CA_DOC, SHARED_FIELDS } from "./shared.js";
+import { SPLIT_FIELDS } from "./split.js";
 import type { Problem } from "./toml.js";
 import { TRANSPORT_FIELDS } from "./transport.js";
 import { TXN_FIELDS } from "./txn.js";
@@ -34,6 +35,7 @@ export const TIKV_FIELDS = {
   ...LOG_FIELDS,
   ...LIMIT_FIELDS,
   ...RAFTSTORE_FIELDS,
+  ...SPLIT_FIELDS,
   ...TRANSPORT_FIELDS,
   ...TXN_FIELDS,
   ...CDC_FIELDS,

@@ -1,6 +1,7 @@
 export * from "./errors.js";
 export * from "./gc_services.js";
 export * from "./history.js";
+export * from "./loop_load.js";
 export * from "./marks.js";
 export type * from "./pd_messages.js";
 export * from "./proto.js";

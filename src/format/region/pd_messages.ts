@@ -2,7 +2,9 @@
  * The messages between PD and the stores, as values. PD's scheduling, its client and raftstore share
  * these types. Not here: their conversion to pdpb and back (pd_client, pd/server/grpc).
  */
+
 import type { Result } from "../../base/index.js";
+import type { LoopLoad } from "./loop_load.js";
 import type { PeerInfo, Region } from "./region.js";
 
 /**
@@ -55,6 +57,10 @@ export interface StoreStats {
   readonly slowScore?: number;
   /** Whether it wants no leaders, because it cannot do their work and another store can. */
   readonly isSteppingAside?: boolean;
+  /** `coprocessor.open-region-max-size` if it applies to this store; otherwise 0 or absent. */
+  readonly openRegionMaxSize?: number;
+  /** Absent if the store takes no part in splits by load. */
+  readonly loopLoad?: LoopLoad | undefined;
   readonly bytesWritten: number;
   readonly keysWritten: number;
   readonly bytesRead: number;

@@ -4,7 +4,7 @@
  * decoded messages are views into the frame; what is kept is copied here.
  */
 import { fromBigInt, fromSignedBigInt, type metapb, type pdpb, toBigInt } from "../../format/pb/index.js";
-import { idFromPb, peerFromPb, peerToPb, regionFromPb } from "../../format/region/index.js";
+import { idFromPb, loopLoadFromPb, peerFromPb, peerToPb, regionFromPb } from "../../format/region/index.js";
 import type { DownPeer, RegionInfo } from "./region_info.js";
 import type { StoreDescriptor, StoreFlow, StoreStatus } from "./store_info.js";
 
@@ -123,6 +123,16 @@ export function statsFromPb(stats: pdpb.StoreStats): StoreStatus {
     isBusy: stats.isBusy,
     slowScore: toBigInt(stats.slowScore),
     startTime: stats.startTime,
+  };
+}
+
+/** Returns what a heartbeat has beyond TiKV's figures. */
+export function ownStatsFromPb(request: pdpb.StoreHeartbeatRequest): Partial<StoreStatus> {
+  const { isSteppingAside, loopLoad, openRegionMaxSize } = request;
+  return {
+    isSteppingAside,
+    openRegionMaxMiB: Number(toBigInt(openRegionMaxSize)) / Number(BYTES_PER_MIB),
+    loopLoad: loopLoad === null ? undefined : loopLoadFromPb(loopLoad),
   };
 }
 

@@ -2,7 +2,9 @@
  * A store as PD knows it: what it registered, what it last reported, and the state that follows.
  * Values are immutable. Not here: rules between stores (basic_cluster.ts), storage.
  */
+
 import { NANOS_PER_MS } from "../../base/index.js";
+import type { LoopLoad } from "../../format/region/index.js";
 
 /** PERSISTED (metapb.StoreState): do not renumber. */
 export const STORE_STATE = { up: 0, offline: 1, tombstone: 2 } as const;
@@ -55,6 +57,9 @@ export interface StoreStatus {
   readonly slowScore: bigint;
   /** Whether the store wants no leaders, because it cannot do their work and another store can. */
   readonly isSteppingAside?: boolean;
+  /** How large its Regions get, if it holds data of `open()` and leaves smaller splits to PD; otherwise 0 or absent. */
+  readonly openRegionMaxMiB?: number;
+  readonly loopLoad?: LoopLoad | undefined;
   /** Per second, since the heartbeat before; absent if the store does not say. */
   readonly flow?: StoreFlow;
   /** Seconds since the Unix epoch; distinguishes one process of a store from the next. */

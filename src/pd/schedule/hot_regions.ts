@@ -16,6 +16,7 @@ const THRESHOLDS = {
 const COOL_SHARE = 0.75;
 /** A region that has not reported for so long is forgotten; reports come every minute. */
 const STALE_MS = 3 * 60_000;
+const PRESUMED_MS = 5 * 60_000;
 /** A report about less time changes the rates only in part. */
 const WHOLE_SECONDS = 60;
 /** Reports about less time come because something changed, and say little about how long it is hot. */
@@ -52,6 +53,15 @@ export class HotRegions {
     write: new Map<Id, HotRegion>(),
   };
 
+  /** Until when the parts of a split by load count as hot. */
+  private readonly presumed = new Map<Id, number>();
+
+  /** Takes a new region for hot, until its reports can show that. */
+  presume(id: Id, nowMs: number): void {
+    for (const [known, untilMs] of this.presumed) if (untilMs < nowMs) this.presumed.delete(known);
+    this.presumed.set(id, nowMs + PRESUMED_MS);
+  }
+
   /** Notes a report about the last `seconds`. */
   observe(region: RegionInfo, seconds: number, nowMs: number): void {
     if (!(seconds > 0)) return;
@@ -69,6 +79,7 @@ export class HotRegions {
 
   /** Returns whether a region was hot in at least `degree` reports in a row. */
   isHot(id: Id, degree: number, nowMs: number): boolean {
+    if (nowMs <= (this.presumed.get(id) ?? -1)) return true;
     return FLOWS.some((flow) => {
       const known = this.hot[flow].get(id);
       return known !== undefined && known.degree >= degree && nowMs - known.atMs <= STALE_MS;

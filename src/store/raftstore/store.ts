@@ -51,7 +51,7 @@ import { NeighbourNotices } from "./store/neighbour_notices.js";
 import { StorePeers } from "./store/peers.js";
 import { ReportedSizes } from "./store/reported_sizes.js";
 import { RaftRouter } from "./store/router.js";
-import { StoreReports } from "./store/stats.js";
+import { type StatsSources, StoreReports } from "./store/stats.js";
 import { Ticker } from "./store/ticker.js";
 import type { WriteCommand } from "./types/commands.js";
 import type { EnginePort } from "./types/engine_port.js";
@@ -90,6 +90,8 @@ export interface StoreDeps {
   readonly logger: Logger;
   readonly metrics: MetricsRegistry;
   readonly statFs: StatFs;
+  /** Without it, no Region is split by load. */
+  readonly loadWatch?: StatsSources["loadWatch"];
   /** Called when the store cannot continue: PD has removed it, or its disk is damaged. */
   readonly onFatal: (error: TikvError) => void;
 }
@@ -146,6 +148,8 @@ export class Store implements RegionRouter {
   private readonly ctx: PeerContext;
   private readonly raft: RaftSystem;
   private onMark: OnMark = () => {};
+  private readonly openRegionMaxBytes = (): number =>
+    this.txnGuard.holds ? this.options.replication.openRegionMaxSizeBytes : 0;
   private state: "new" | "running" | "stopped" = "new";
 
   constructor(
@@ -195,7 +199,12 @@ export class Store implements RegionRouter {
     this.diskReads = new DiskReads(port.engine);
     this.reports = this.newReports(scheduler);
     this.logGc = new RaftLogGc(port, scheduler);
-    this.splitCheck = new SplitCheckWorker(replication, { engine: port.engine, scheduler, notify });
+    this.splitCheck = new SplitCheckWorker(replication, {
+      engine: port.engine,
+      scheduler,
+      notify,
+      openMaxBytes: this.openRegionMaxBytes,
+    });
     const rightDerive = replication.rightDeriveWhenSplit;
     this.markReports = new MarkReports(info, {
       ...deps,
@@ -482,6 +491,8 @@ export class Store implements RegionRouter {
         ...{ info, engine, disk, sizes, peers, snapshots, ticker, watchdog },
         writesCount: () => watchdog.submittedCount,
         isSteppingAside: () => this.liveness.isSteppingAside,
+        openRegionMaxBytes: this.openRegionMaxBytes,
+        loadWatch: this.deps.loadWatch,
       },
     );
   }

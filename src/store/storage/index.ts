@@ -3,6 +3,7 @@ export { type Properties, propertiesOf } from "./debug/properties.js";
 export type { StoreDebug } from "./debug/store.js";
 export type { FeedAbort, FeedStream } from "./feed/stream.js";
 export { KeyLoad } from "./flow/key_load.js";
+export { LoadWatch, type LoadWatchOptions } from "./flow/load_watch.js";
 export type { SstMeta } from "./import/downloads.js";
 export type { Importer, Load } from "./import/importer.js";
 export { isFinishing } from "./lock/commit_waits.js";

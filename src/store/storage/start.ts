@@ -73,6 +73,7 @@ export interface StartDeps {
   readonly deadlockTransport?: OpenDeadlockTransport;
   /** Is told of the keys that are read and written; the caller owns it. */
   readonly keyLoad?: KeyLoad;
+  readonly loadWatch?: StoreDeps["loadWatch"];
   /** Default: rounds between turns of the event loop. */
   readonly runner?: StoreDeps["runner"];
   /** Ends a start that waits for PD: the promise rejects with the signal's reason. */
@@ -239,8 +240,9 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
 
 /** Returns a text that changes with the limits above which a Region is split. */
 function splitLimitsOf({ raftstore: { replication } }: StartOptions): string {
-  const { regionMaxKeys, regionMaxSizeBytes, regionSplitKeys, regionSplitSizeBytes } = replication;
-  return [regionMaxKeys, regionMaxSizeBytes, regionSplitKeys, regionSplitSizeBytes].join();
+  const { openRegionMaxSizeBytes, regionMaxKeys, regionMaxSizeBytes, regionSplitKeys, regionSplitSizeBytes } =
+    replication;
+  return [openRegionMaxSizeBytes, regionMaxKeys, regionMaxSizeBytes, regionSplitKeys, regionSplitSizeBytes].join();
 }
 
 /** After the engine has refused a write of raftstore, data is missing: the store cannot go on. */

@@ -319,10 +319,10 @@ export class RaftTxnStorage implements TxnStorage {
   }
 
   checkOf(given: TxnContext, reads: CommitReads): CommitCheck | Promise<CommitCheck> {
-    const checkIn =
-      (ctx: TxnContext): CommitCheck =>
-      (commitTs) =>
-        checkReads(this.readDeps, ctx, reads, commitTs);
+    const checkIn = (ctx: TxnContext): CommitCheck => ({
+      reads,
+      at: (commitTs) => checkReads(this.readDeps, ctx, reads, commitTs),
+    });
     const ctx = this.across(given, keysOfReads(reads));
     return ctx instanceof Promise ? ctx.then(checkIn) : checkIn(ctx);
   }

@@ -111,7 +111,7 @@ procedure(["merge two neighbours"], async () => {
   await site.merge(await site.splitAnew());
 });
 
-procedure(["Small Regions"], async () => {
+procedure(["Splits and merges"], async () => {
   const before = (await site.regions()).length;
   await site.shows(/small, but it rests for .*split-merge-interval/, "operator", "why");
   await set("schedule.split-merge-interval=0s");

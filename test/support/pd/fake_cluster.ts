@@ -5,7 +5,7 @@
  */
 import { compareBytes, Prng } from "../../../src/base/index.js";
 import type { PeerInfo, Region } from "../../../src/format/region/index.js";
-import { type RegionInfo, regionFromMeta, type StoreDescriptor } from "../../../src/pd/core/index.js";
+import { type RegionInfo, regionFromMeta, type StoreDescriptor, type StoreStatus } from "../../../src/pd/core/index.js";
 import type { AddressedOrder, ScheduleConfig } from "../../../src/pd/schedule/index.js";
 import { SCHEDULE_DEFAULTS } from "../../../src/pd/schedule/index.js";
 import { RaftCluster } from "../../../src/pd/server/cluster.js";
@@ -250,6 +250,19 @@ export class PdFakeCluster {
     return store !== undefined && store.deadSinceMs === undefined;
   }
 
+  /** Returns what a store reports beyond its space. */
+  protected beforeHeartbeat(_storeId: number): Partial<StoreStatus> {
+    return {};
+  }
+
+  /** Returns the keys at which a store splits a region when PD names none. */
+  protected halve(_region: FakeRegion): Uint8Array[] {
+    return [];
+  }
+
+  /** Gives the parts of a split their sizes and loads. */
+  protected afterSplit(): void {}
+
   private descriptorOf(id: number, labels: Readonly<Record<string, string>>): StoreDescriptor {
     const { meta } = scheduleStore(id, labels);
     return { ...meta, address: this.options.addressOf?.(id) ?? meta.address };
@@ -274,7 +287,8 @@ export class PdFakeCluster {
   private storeHeartbeat(store: FakeStore): void {
     if (store.deadSinceMs !== undefined || this.nowMs < store.nextHeartbeatMs) return;
     store.nextHeartbeatMs = this.nowMs + STORE_HEARTBEAT_MS;
-    const stats = { ...scheduleStats(1000, 900), startTime: Math.floor(store.aliveSinceMs / 1000) };
+    const startTime = Math.floor(store.aliveSinceMs / 1000);
+    const stats = { ...scheduleStats(1000, 900), startTime, ...this.beforeHeartbeat(store.id) };
     this.pd.storeHeartbeat(store.id, stats).catch(() => {});
   }
 
@@ -361,7 +375,7 @@ export class PdFakeCluster {
     }
     const keys = order.splitRegion?.keys;
     if (keys !== undefined && order.version === region.meta.version) {
-      void this.split(region, [...keys]).then(() => this.reportAll());
+      void this.split(region, keys.length > 0 ? [...keys] : this.halve(region)).then(() => this.reportAll());
     }
     if (order.merge !== undefined && order.version === region.meta.version) {
       this.merge(region, order.merge.target);
@@ -404,10 +418,11 @@ export class PdFakeCluster {
     else if (region.leader !== undefined && this.isAlive(region.leader)) this.report(region);
   }
 
-  private async split(region: FakeRegion, keys: Uint8Array[]): Promise<void> {
-    const ids = await this.pd.askSplit(region.meta, keys.length);
-    // PD may know a newer epoch already, by a report of what changed meanwhile.
-    if (!ids.ok) return;
+  protected async split(region: FakeRegion, keys: Uint8Array[]): Promise<void> {
+    const asked = region.meta;
+    const ids = await this.pd.askSplit(asked, keys.length);
+    // PD may know a newer epoch already, by a report of what changed meanwhile. Or it has repeated its order.
+    if (!ids.ok || region.meta.version !== asked.version) return;
     const version = region.meta.version + keys.length;
     const bounds = [...keys].sort(compareBytes);
     let { startKey } = region.meta;
@@ -419,6 +434,7 @@ export class PdFakeCluster {
       startKey = endKey;
     }
     region.meta = { ...region.meta, startKey, version };
+    this.afterSplit();
   }
 }
 

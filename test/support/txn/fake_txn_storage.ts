@@ -61,7 +61,7 @@ export class FakeTxnStorage implements TxnStorage {
   }
 
   readonly across: TxnStorage["across"] = (context) => context;
-  readonly checkOf: TxnStorage["checkOf"] = () => () => undefined;
+  readonly checkOf: TxnStorage["checkOf"] = (_, reads) => ({ reads, at: () => undefined });
   readonly countAdds: TxnStorage["countAdds"] = () => undefined;
   readonly checkPage: TxnStorage["checkPage"] = () => invalidRequest("not faked");
   readonly adds: TxnStorage["adds"] = { commit: async () => invalidRequest("not faked") };

@@ -17,6 +17,7 @@ import { type CheckContext, reported } from "./context.js";
 import { checkHosts } from "./hosts.js";
 import { checkMerge, type MergeContext } from "./merge.js";
 import { type CheckReason, CheckReasons } from "./reasons.js";
+import { checkRejoin } from "./rejoin.js";
 import { checkRules } from "./rule.js";
 import { checkShrink, shrinkingPeers } from "./shrink.js";
 import { SingleVoterChecker } from "./single_voter.js";
@@ -86,7 +87,7 @@ export class CheckerController {
   }
 
   private merge(region: RegionInfo): void {
-    const operator = checkMerge(this.merging, region);
+    const operator = checkRejoin(this.merging, region) ?? checkMerge(this.merging, region);
     if (operator !== undefined) this.start(this.merging, region, operator);
   }
 

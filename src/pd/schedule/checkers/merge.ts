@@ -17,13 +17,14 @@ import type { SplitTimes } from "../merge/split_times.js";
 import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
 import { isReplicated } from "../replica_constraints.js";
+import { USUAL_REGION_MAX_MIB } from "../space.js";
 import type { CheckContext } from "./context.js";
 
 const NAME = "merge_checker";
 /** Keys that a region may have for each MiB. Source: pd GetMaxMergeRegionKeys. */
 const KEYS_PER_MIB = 10_000;
 /** The defaults of stores: what they split, and the size of the parts. */
-const REGION_MAX = { size: 384, keys: 3_840_000 };
+const REGION_MAX = { size: USUAL_REGION_MAX_MIB, keys: 3_840_000 };
 const REGION_SPLIT = { size: 256, keys: 2_560_000 };
 /** A target is at most so many times as large as stores let regions grow. Source: pd. */
 const TARGET_TIMES = 4;
@@ -67,7 +68,7 @@ export function isUndersized(region: RegionInfo, config: ScheduleConfig): boolea
 }
 
 /** Returns what keeps a region from any merge for now: it has to rest, be well and be quiet. */
-function unfit(context: MergeContext, region: RegionInfo): Obstacle | undefined {
+export function unfit(context: MergeContext, region: RegionInfo, mayBeHot = false): Obstacle | undefined {
   const { cluster, hot, operators, splitTimes } = context;
   const { id } = region.meta;
   const nowMs = cluster.nowMs();
@@ -82,7 +83,7 @@ function unfit(context: MergeContext, region: RegionInfo): Obstacle | undefined 
   if (!isHealthy(region) || region.pendingPeers.length > 0) {
     return { event: "special-peer", reason: "has replicas that are down or lag behind" };
   }
-  if (hot.isHot(id, degree, nowMs)) {
+  if (!mayBeHot && hot.isHot(id, degree, nowMs)) {
     return { event: "hot-region", reason: "is a read or write hotspot" };
   }
   const label = [MERGE_LABEL, "schedule"].find((key) => cluster.placement.label(region.meta, key) === "deny");
@@ -122,15 +123,21 @@ function splitsAgain(source: RegionInfo, target: RegionInfo, most: Size): boolea
   });
 }
 
+/** Returns what keeps the target apart from the source, to follow its name. */
+export function whyApart({ cluster }: MergeContext, source: RegionInfo, target: RegionInfo): string | undefined {
+  return (
+    keptApart(cluster, source.meta, target.meta) ??
+    (!cluster.config.enableCrossTableMerge && tableOf(source.meta.startKey) !== tableOf(target.meta.startKey)
+      ? "belongs to another table, and enable-cross-table-merge is off"
+      : undefined)
+  );
+}
+
 function unfitTarget(context: MergeContext, source: RegionInfo, target: RegionInfo): Obstacle | undefined {
   const { cluster } = context;
   const general = unfit(context, target);
   if (general !== undefined) return { ...general, event: `adj-${general.event}` };
-  const apart =
-    keptApart(cluster, source.meta, target.meta) ??
-    (!cluster.config.enableCrossTableMerge && tableOf(source.meta.startKey) !== tableOf(target.meta.startKey)
-      ? "belongs to another table, and enable-cross-table-merge is off"
-      : undefined);
+  const apart = whyApart(context, source, target);
   if (apart !== undefined) return { event: "adj-disallow-merge", reason: apart };
   const store = storeProblem(context, source, target);
   if (store !== undefined) return { event: "adj-abnormal-peerstore", reason: store };

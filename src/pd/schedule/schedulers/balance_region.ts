@@ -3,9 +3,7 @@
  * never to a place where the region is less isolated, or where its load is too much (hot_loads.ts). PURE.
  * Source: pd pkg/schedule/schedulers/balance_region.go, utils.go (tolerance).
  *
- * Beyond PD: an empty region counts as 1 MiB, and stores whose disks look alike are compared only
- * by what they hold. Free space is measured at different moments; on nearly full disks, and with
- * several stores on one disk, that noise alone would move regions back and forth.
+ * Beyond PD: an empty region counts as 1 MiB, and a large region of `open()` is halved if nothing else can move.
  */
 import {
   balanceSize,
@@ -14,80 +12,36 @@ import {
   type RegionRole,
   regionScore,
   type StoreInfo,
-  type StoreStatus,
 } from "../../core/index.js";
-import { regionSource, regionTarget } from "../filters.js";
+import { splitRegionOperator } from "../create_operator.js";
+import { regionSource, regionTarget, scatterTarget } from "../filters.js";
 import { FLOWS } from "../hot_regions.js";
-import type { Influence } from "../influence.js";
 import type { Operator } from "../operator.js";
 import { fitsConstraints, isReplicated } from "../replica_constraints.js";
+import { isOwedElsewhere, openRegionMaxMiB, type SpaceRound, shouldMove, USUAL_REGION_MAX_MIB } from "../space.js";
 import { HotLoads } from "./hot_loads.js";
 import { isSettled, SAMPLE_REGIONS, type ScheduleContext, type Scheduler } from "./scheduler.js";
 
 const NAME = "balance-region-scheduler";
-/**
- * Operators under way count this many times as much as what a store holds. Source: pd influenceAmp.
- */
-const INFLUENCE_AMP = 5;
 /** Tolerance grows with the regions of the fullest store. Source: pd adjustRatio. */
 const TOLERANCE_PER_REGION = 0.005;
 /** Source: pd minTolerantSizeRatio. */
 const TOLERANCE_MIN = 1;
-/** Disks whose free shares differ by less look alike. */
-const LIKE_SHARE = 0.05;
 /** The order in which a store's regions are tried. */
 const ROLES: readonly RegionRole[] = ["pending", "follower", "leader", "learner"];
 /** A region counts as empty up to this size, MiB; in larger clusters empty ones are left alone. */
 const EMPTY_MIB = 1n;
 const FEW_REGIONS = 100;
 
-interface RegionRound {
+interface RegionRound extends SpaceRound {
   readonly context: ScheduleContext;
-  readonly influence: Influence;
-  readonly toleranceMiB: number;
 }
 
 function toleranceOf({ cluster }: ScheduleContext, stores: readonly StoreInfo[]): number {
   const { basic, config } = cluster;
   const most = Math.max(0, ...stores.map(({ meta }) => basic.storeLoad(meta.id).regionCount));
   const auto = Math.max(TOLERANCE_MIN, most * TOLERANCE_PER_REGION);
-  return basic.averageRegionSizeMiB * (config.tolerantSizeRatio || auto);
-}
-
-/** Returns whether two disks differ by no more than `share` of the larger one. */
-function looksAlike(a: StoreInfo, b: StoreInfo, share: number): boolean {
-  if (a.stats === undefined || b.stats === undefined) return true;
-  const [one, two] = [Number(a.stats.capacity), Number(b.stats.capacity)];
-  const apart = Math.abs(Number(a.stats.available) - Number(b.stats.available));
-  return Math.max(Math.abs(one - two), apart) <= Math.max(one, two) * share;
-}
-
-function scoreOf(
-  { context, influence, toleranceMiB }: RegionRound,
-  store: StoreInfo,
-  stats: StoreStatus | undefined,
-  toleranceSign: -1 | 1,
-): number {
-  const { basic, config } = context.cluster;
-  const { balanceSizeMiB } = basic.storeLoad(store.meta.id);
-  const amplified = Math.abs(influence.of(store.meta.id).regionSizeMiB) * INFLUENCE_AMP;
-  const delta = toleranceSign * (amplified + toleranceMiB);
-  const { region } = basic.storeWeight(store.meta.id);
-  return regionScore(stats, balanceSizeMiB, delta, config.lowSpaceRatio, region);
-}
-
-/**
- * Returns whether the target still has less than the source after all that is under way, and after `movedMiB` more.
- * Then each move brings the two closer, so moves come to an end. Source: pd getTolerantResource.
- */
-function shouldMove(whole: RegionRound, source: StoreInfo, target: StoreInfo, movedMiB = 0): boolean {
-  const round = { ...whole, toleranceMiB: Math.max(whole.toleranceMiB, movedMiB) };
-  const isFuller = (from: StoreInfo, to: StoreInfo): boolean =>
-    scoreOf(round, from, from.stats, -1) > scoreOf(round, to, to.stats, 1);
-  if (!looksAlike(source, target, LIKE_SHARE)) return isFuller(source, target);
-  // The Region would come back as soon as the disks differ a little more.
-  if (!looksAlike(source, target, LIKE_SHARE / 2) && isFuller(target, source)) return false;
-  return scoreOf(round, source, undefined, -1) > scoreOf(round, target, undefined, 1);
+  return Math.min(basic.averageRegionSizeMiB, USUAL_REGION_MAX_MIB) * (config.tolerantSizeRatio || auto);
 }
 
 function mayMove(context: ScheduleContext, region: RegionInfo, role: RegionRole): boolean {
@@ -137,6 +91,30 @@ function moveOff(
   return undefined;
 }
 
+/** Returns whether moves and splits have taken effect, and no limit keeps a store from taking a region. */
+function isAtRest(context: ScheduleContext): boolean {
+  const { cluster, operators, splits } = context;
+  return (
+    (["region", "replica", "split"] as const).every((kind) => operators.count(kind) === 0) &&
+    splits.leaders(cluster.basic, cluster.nowMs()).size === 0 &&
+    cluster.basic.getStores().every((store) => regionTarget(context, store) === scatterTarget(context, store))
+  );
+}
+
+/** Halves the smallest large region of which a part should move. That is the last resort: a split makes commits dearer. */
+function splitForSpace(context: ScheduleContext, source: StoreInfo): Operator | undefined {
+  const { cluster } = context;
+  if (!cluster.config.enableTikvSplitRegion || !isAtRest(context)) return undefined;
+  const [region] = ROLES.flatMap((role) =>
+    cluster.basic.sampleRegions(source.meta.id, role, cluster.prng, SAMPLE_REGIONS),
+  )
+    .filter((it) => balanceSize(it) > USUAL_REGION_MAX_MIB && openRegionMaxMiB(context, it) > 0)
+    .filter((it) => mayMove(context, it, "leader") && isOwedElsewhere(context, it, [source]))
+    .sort((a, b) => balanceSize(a) - balanceSize(b));
+  const built = region && splitRegionOperator(context, region, [], { desc: "split-for-space", kind: "split" });
+  return built?.ok ? built.value : undefined;
+}
+
 export const BALANCE_REGION: Scheduler = {
   name: NAME,
   kind: "region",
@@ -157,6 +135,7 @@ export const BALANCE_REGION: Scheduler = {
     const targets = stores.filter((store) => regionTarget(context, store) === undefined).sort(byScore);
     const sources = stores.filter((store) => regionSource(context, store) === undefined).sort((a, b) => byScore(b, a));
     let loads: HotLoads | undefined;
+    const stuck: StoreInfo[] = [];
     for (const source of sources) {
       const lighter = targets.filter((target) => shouldMove(round, source, target));
       const [lightest] = lighter;
@@ -172,8 +151,11 @@ export const BALANCE_REGION: Scheduler = {
           return [operator];
         }
       }
+      stuck.push(source);
     }
-    metrics.scheduler(NAME, "no-replacement");
-    return [];
+    let split: Operator | undefined;
+    for (const source of stuck) split ??= splitForSpace(context, source);
+    metrics.scheduler(NAME, split === undefined ? "no-replacement" : "new-operator");
+    return split === undefined ? [] : [split];
   },
 };

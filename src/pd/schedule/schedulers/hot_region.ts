@@ -1,7 +1,8 @@
 /**
  * balance-hot-region: spreads the load of regions that are read or written much. It moves leaders, which costs
  * little. It copies a replica only off a store that is overloaded, when no leader can move instead, and only once
- * for a region. A move is made only if the busy store clearly gets less to do and no store as much as it had. PURE.
+ * for a region. A move is made only if the busy store clearly gets less to do and no store as much as it had.
+ * A single region that keeps its store busy is split (spread.ts). PURE.
  * Source: pd schedulers/hot_region.go, which ranks moves by more dimensions.
  */
 import type { JsonObject } from "../../../base/index.js";
@@ -16,6 +17,7 @@ import { type Duty, HotLoads, type RegionLoad } from "./hot_loads.js";
 import { healthyFollowers, isFree } from "./leaders_off.js";
 import type { ScheduleContext, Scheduler } from "./scheduler.js";
 import { unknownSetting, wrongNumber, wrongSetting } from "./settings.js";
+import { LoadSpreader } from "./spread.js";
 
 const NAME = "balance-hot-region-scheduler";
 /** A region rests after its leader moved, so that reports show what the move came to. */
@@ -36,6 +38,7 @@ export class BalanceHotRegion implements Scheduler {
    * so no margin could bring copying to an end; this does.
    */
   private copied = { stores: "", regions: new Set<Id>() };
+  private readonly spreader = new LoadSpreader();
 
   settings(): JsonObject {
     return {
@@ -66,6 +69,7 @@ export class BalanceHotRegion implements Scheduler {
     const flows = FLOWS.filter((flow) => flow !== this.forbidden);
     const loads = new HotLoads(context, flows);
     const operator =
+      this.spreader.schedule(context) ??
       this.moveLeader(context, loads) ??
       this.movePeer(context, loads, "leader") ??
       this.movePeer(context, loads, "peer");

@@ -9,7 +9,7 @@ import { status } from "@grpc/grpc-js";
 import { compareBytes } from "../../../base/index.js";
 import { fromBigInt, fromSignedBigInt, metapb, pdpb, toBigInt, toSafeNumber } from "../../../format/pb/index.js";
 import { type HostsTimeline, idFromPb, regionFromPb } from "../../../format/region/index.js";
-import { isRemoved, statsFromPb, statsToPb, storeFromPb, storeToPb } from "../../core/index.js";
+import { isRemoved, ownStatsFromPb, statsFromPb, statsToPb, storeFromPb, storeToPb } from "../../core/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import type { Timestamp, TsoAnswer } from "../../tso/index.js";
 import type { RestoringMark } from "../backup/restoring.js";
@@ -183,12 +183,13 @@ function storeHandlers(cluster: RaftCluster): Handlers<"pdpb.PD"> {
         .filter(({ meta }) => !(request.excludeTombstoneStores && isRemoved(meta)))
         .map(({ meta }) => storeToPb(meta)),
     })),
-    StoreHeartbeat: bootstrapped(cluster, async ({ isSteppingAside, stats }: pdpb.StoreHeartbeatRequest) => {
+    StoreHeartbeat: bootstrapped(cluster, async (request: pdpb.StoreHeartbeatRequest) => {
+      const { stats } = request;
       if (stats === null) {
         throw statusError(status.UNKNOWN, "invalid store heartbeat command, but no stats");
       }
       const id = idFromPb(stats.storeId);
-      const refusal = await cluster.storeHeartbeat(id, { isSteppingAside, ...statsFromPb(stats) });
+      const refusal = await cluster.storeHeartbeat(id, { ...statsFromPb(stats), ...ownStatsFromPb(request) });
       if (refusal !== undefined) return { header: refusalHeader(cluster.id, refusal) };
       const state = cluster.basic.getStore(id)?.meta.nodeState ?? 0;
       const requireDetailedReport = cluster.recovery.isRunning;

@@ -118,6 +118,8 @@ async function oversized({ cluster, stores }: HttpDeps): Promise<Answer> {
     );
   }
   const found = allRegions(cluster).filter(({ leader, stats }) => {
+    const openMiB = cluster.basic.getStore(leader?.storeId ?? 0)?.stats?.openRegionMaxMiB ?? 0;
+    if (openMiB > 0) return stats.approximateSizeMiB >= openMiB;
     const max = limits.get(leader?.storeId ?? 0) ?? fallback;
     return Number(stats.approximateSizeMiB) * MIB >= max.sizeBytes || stats.approximateKeys >= max.keys;
   });

@@ -38,7 +38,7 @@ export function onSplitRequest(peer: Peer, ctx: PeerContext, request: SplitReque
     return;
   }
   const splitKeys = boundariesIn(peer.region, request.splitKeys);
-  if (request.splitKeys.length === 0) ctx.splitCheck.halve(peer.region, request);
+  if (request.splitKeys.length === 0) ctx.splitCheck.halve(peer.region, request, peer.split.counted);
   else if (splitKeys.length > 0) ctx.pdTasks.askSplit(peer.region, peer.self, { ...request, splitKeys });
   else request.done(err(refusal(`region ${peer.regionId} cannot be split among the versions of its first key`)));
 }

@@ -68,6 +68,7 @@ function compactLog(peer: Peer, ctx: PeerContext): void {
       persistedIndex: persisted,
       matched: progress.map(({ match }) => match),
       sizeBytes: peer.logBytes,
+      oversize: Math.max(1, peer.split.counted.sizeBytes / ctx.options.regionMaxSizeBytes),
       skippedTicks: peer.time.skippedGcTicks,
     },
     ctx.options,

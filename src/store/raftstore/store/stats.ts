@@ -4,7 +4,14 @@
  */
 
 import type { Engine } from "../../../engine/index.js";
-import type { RegionReport, StoreInfo, StoreStats, TimeInterval } from "../../../format/region/index.js";
+import type {
+  LoopLoad,
+  Region,
+  RegionReport,
+  StoreInfo,
+  StoreStats,
+  TimeInterval,
+} from "../../../format/region/index.js";
 import { downPeers } from "../peer/health.js";
 import type { Peer } from "../peer/peer.js";
 import type { RaftstoreGauges } from "../shared/metrics.js";
@@ -39,6 +46,8 @@ export interface StatsSources {
   /** Returns how many writes the replicas have submitted. */
   readonly writesCount: () => number;
   readonly isSteppingAside: () => boolean;
+  readonly openRegionMaxBytes: () => number;
+  readonly loadWatch: { report(led: () => readonly Region[]): LoopLoad | undefined } | undefined;
   readonly sizes: ReportedSizes;
   readonly peers: StorePeers;
   readonly snapshots: Pick<RegionSnapshots, "stats">;
@@ -103,6 +112,8 @@ export class StoreReports implements HeartbeatReports {
       isBusy: ticker.takeLongestMs() >= BUSY_AFTER_MS || watchdog.isStalled,
       slowScore: watchdog.slowScore,
       isSteppingAside: this.sources.isSteppingAside(),
+      openRegionMaxSize: this.sources.openRegionMaxBytes(),
+      loopLoad: this.sources.loadWatch?.report(() => this.leaders().map(({ region }) => region)),
       ...flow,
       sendingSnapCount: sendingCount,
       receivingSnapCount: receivingCount,
@@ -112,7 +123,7 @@ export class StoreReports implements HeartbeatReports {
   }
 
   ledRegions(): readonly number[] {
-    return [...this.sources.peers.all()].filter(isLed).map(({ regionId }) => regionId);
+    return this.leaders().map(({ regionId }) => regionId);
   }
 
   isUnchanged(regionId: number): boolean {
@@ -148,6 +159,10 @@ export class StoreReports implements HeartbeatReports {
       downPeers: downPeers(region, self, (id) => peer.silentMs(id), maxPeerDownDurationMs),
       pendingPeers: pending,
     };
+  }
+
+  private leaders(): Peer[] {
+    return [...this.sources.peers.all()].filter(isLed);
   }
 
   private measure(): Sizes {

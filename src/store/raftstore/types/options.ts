@@ -32,6 +32,8 @@ export interface ReplicationOptions {
   readonly regionMaxSizeBytes: number;
   readonly regionSplitKeys: number;
   readonly regionMaxKeys: number;
+  /** Replaces the four limits above on a store with data of Rutile's client; 0 = it does not. No TiKV key. */
+  readonly openRegionMaxSizeBytes: number;
   readonly batchSplitLimit: number;
   readonly rightDeriveWhenSplit: boolean;
   /** Whether idle regions stop their ticks and heartbeats. */
@@ -81,6 +83,7 @@ export const REPLICATION_DEFAULTS: ReplicationOptions = {
   regionMaxSizeBytes: 384 * MIB,
   regionSplitKeys: 2_560_000,
   regionMaxKeys: 3_840_000,
+  openRegionMaxSizeBytes: 0,
   batchSplitLimit: 10,
   rightDeriveWhenSplit: true,
   hibernateRegions: true,

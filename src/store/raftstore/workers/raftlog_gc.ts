@@ -34,6 +34,8 @@ export interface RaftLogView {
   readonly matched: readonly number[];
   /** Approximate bytes of the entries in the log. */
   readonly sizeBytes: number;
+  /** The size of the region as a multiple of region-max-size, if it is larger. */
+  readonly oversize?: number;
   /** Consecutive ticks without a compaction. */
   readonly skippedTicks: number;
 }
@@ -45,10 +47,12 @@ export interface RaftLogView {
  * enough of them. The last of these entries is kept, because the next append needs its term.
  */
 export function compactIndexOf(view: RaftLogView, options: RaftLogGcOptions): number | undefined {
-  const { firstIndex, lastIndex, appliedIndex, persistedIndex } = view;
+  const { firstIndex, lastIndex, appliedIndex, persistedIndex, oversize = 1 } = view;
   const replicated = Math.min(lastIndex, ...view.matched);
+  // The log must outlast the copy of a snapshot, which takes longer for a larger region.
   const tooLong =
-    appliedIndex - firstIndex >= options.raftLogGcCountLimit || view.sizeBytes >= options.raftLogGcSizeLimitBytes;
+    appliedIndex - firstIndex >= options.raftLogGcCountLimit * oversize ||
+    view.sizeBytes >= options.raftLogGcSizeLimitBytes * oversize;
   let index: number;
   if (appliedIndex > firstIndex && tooLong) {
     index = Math.max(firstIndex + Math.floor((lastIndex - firstIndex) / 2), replicated);

@@ -26,6 +26,8 @@ export interface SplitCheckDeps {
   readonly engine: Engine;
   readonly scheduler: JobScheduler;
   readonly notify: Notify;
+  /** Returns the size that replaces the limits of the options; 0 if none does. */
+  readonly openMaxBytes?: () => number;
 }
 
 interface Task {
@@ -64,6 +66,17 @@ function forMostlyDead(options: SplitOptions): SplitOptions {
   };
 }
 
+/** Returns the limits by which a region is halved once it has `maxBytes`, however many keys it has. */
+function halvingAt(maxBytes: number, { batchSplitLimit }: SplitOptions): SplitOptions {
+  return {
+    regionSplitSizeBytes: Math.ceil(maxBytes / 2),
+    regionMaxSizeBytes: maxBytes,
+    regionSplitKeys: Number.MAX_SAFE_INTEGER,
+    regionMaxKeys: Number.MAX_SAFE_INTEGER,
+    batchSplitLimit,
+  };
+}
+
 /** Returns the best guess of a region's sizes; undefined if the region must be counted. */
 function bestGuess({ basis, counted }: Task, estimate: Estimate): Estimate | undefined {
   if (estimate.isExact) return estimate;
@@ -91,7 +104,9 @@ export class SplitCheckWorker {
 
   /** Checks whether the region should be split; answers with "splitCheckDone". */
   check(region: Region, counted: Approximate, basis: SizeBasis = "estimated", isMostlyDead = false): void {
-    const options = isMostlyDead ? forMostlyDead(this.options) : this.options;
+    const openBytes = this.deps.openMaxBytes?.() ?? 0;
+    const usual = isMostlyDead ? forMostlyDead(this.options) : this.options;
+    const options = openBytes > 0 ? halvingAt(openBytes, usual) : usual;
     this.enqueue({ region, counted, basis, options, request: undefined });
   }
 
@@ -99,19 +114,19 @@ export class SplitCheckWorker {
    * Finds the region's middle key and resubmits the request with it; refuses the request if there
    * is none.
    */
-  halve(region: Region, request: SplitRequest): void {
+  halve(region: Region, request: SplitRequest, counted: Approximate = { sizeBytes: 0, keys: 0 }): void {
+    // PD repeats its order every few seconds, and a scan can take much longer.
+    const isHalved = (task: Task | undefined): boolean => task?.request !== undefined && task.region === region;
+    if (request.reason === "pd" && [this.running?.task, ...this.queue].some(isHalved)) {
+      request.done(err(refusal(`region ${region.id} is being halved`)));
+      return;
+    }
     if (this.halveRequests >= HALVE_REQUESTS_MAX) {
       request.done(err(serverIsBusy("too many regions wait to be halved")));
       return;
     }
     this.halveRequests++;
-    this.enqueue({
-      region,
-      counted: { sizeBytes: 0, keys: 0 },
-      basis: "outdated",
-      options: this.options,
-      request,
-    });
+    this.enqueue({ region, counted, basis: "outdated", options: this.options, request });
   }
 
   /** Cancels all checks and answers the waiting requests. */
@@ -154,12 +169,21 @@ export class SplitCheckWorker {
     const scan = new SplitScan(snapshot, region, request === undefined ? "size" : "half", task.options);
     const read = (): Sample[] | undefined => (request === undefined ? samplesOf(snapshot, region) : undefined);
     const use = (samples: Sample[] | undefined): void => {
-      if (samples === undefined) this.onGuessed(running, undefined);
+      if (samples === undefined) this.onHalving(running);
       else estimateBy(engine, samples, (estimate) => this.onGuessed(running, bestGuess(task, estimate)));
     };
     const step = { snapshot, read, use, ahead: () => SAMPLE.items };
     const running = { task, scan, cancel: scheduler.scheduleRead("split_check", step) };
     this.running = running;
+  }
+
+  private onHalving(running: Running): void {
+    const { counted, options } = running.task;
+    this.counts.all++;
+    this.splitByFiles(running, counted, (bytes) => ({
+      ...halvingAt(Math.min(bytes, counted.sizeBytes), options),
+      batchSplitLimit: 1,
+    }));
   }
 
   private onGuessed(running: Running, known: Estimate | undefined): void {
@@ -169,15 +193,18 @@ export class SplitCheckWorker {
     this.counts[isSmall ? "ignored" : "all"]++;
     if (isSmall) this.finish(running, { ...known, splitKeys: [] });
     else if (known === undefined) this.scanOn(running);
-    else {
-      const { endKey, startKey } = running.task.region;
-      const range = dataRange(startKey, endKey);
-      this.measure(range, (bytes) => {
-        const search = new FileSplit(range, bytes, known.sizeBytes, running.task.options);
-        if (search.isDone) this.scanOn(running);
-        else this.searchOn(running, search, known);
-      });
-    }
+    else this.splitByFiles(running, known, () => running.task.options);
+  }
+
+  /** Scans the region after all if its files are no good measure of the `known` size. */
+  private splitByFiles(running: Running, known: Approximate, limitsOf: (storedBytes: number) => SplitOptions): void {
+    const { endKey, startKey } = running.task.region;
+    const range = dataRange(startKey, endKey);
+    this.measure(range, (bytes) => {
+      const search = new FileSplit(range, bytes, known.sizeBytes, limitsOf(bytes));
+      if (search.isDone) this.scanOn(running);
+      else this.searchOn(running, search, { ...known, isExact: false });
+    });
   }
 
   private measure(range: KeyRange, use: (bytes: number) => void): void {

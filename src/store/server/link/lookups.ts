@@ -27,5 +27,6 @@ export function lookUp(
       keys.push(keyFromRaw(recordKey));
     }
   }
-  return answered(readPairs(txn, ctx, keys, ts, READ_BYTES_MAX), (pairs) => valuesOf(keys, pairs, READ_BYTES_MAX));
+  const read = readPairs(txn, { isLookup: true, ...ctx }, keys, ts, READ_BYTES_MAX);
+  return answered(read, (pairs) => valuesOf(keys, pairs, READ_BYTES_MAX));
 }

@@ -8,6 +8,7 @@
 import { type Clock, type Prng, rethrowAssertion, type Timers, toHex } from "../../../base/index.js";
 import { type BatchIndex, CF_PREFIX } from "../../../engine/index.js";
 import { decodeBytesAt } from "../../../format/codec/index.js";
+import type { LoadWatch } from "./load_watch.js";
 
 export const SAMPLES_MAX = 256;
 const WINDOW_MS = 60_000;
@@ -54,6 +55,8 @@ export interface KeyLoadDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly prng: Prng;
+  /** Is told of the same reads and raw writes. */
+  readonly watch?: LoadWatch;
 }
 
 /** Stands for the length of the value of a record that deletes a range. */
@@ -72,6 +75,16 @@ function placesOf(representation: Uint8Array, batchIndex: BatchIndex): number[] 
     deleteRange: (at, end) => add(at, end, RANGE),
   });
   return places;
+}
+
+/** Returns a function that gives the key of a record, without the engine's prefix. */
+function storedKeysOf(representation: Uint8Array, batchIndex: BatchIndex): (index: number) => Uint8Array | undefined {
+  let places: number[] | undefined;
+  return (index) => {
+    places ??= placesOf(representation, batchIndex);
+    const [at, end] = places.slice(3 * index, 3 * index + 2);
+    return at === undefined ? undefined : representation.subarray(at + ENGINE_PREFIX_BYTES, end);
+  };
 }
 
 /** Returns the key of a record as clients know it, without encoding and timestamp if it has them. */
@@ -102,12 +115,17 @@ export class KeyLoad {
     this.cancel = deps.timers.after(WINDOW_MS, () => this.openWindow(), "poll");
   }
 
+  get watch(): LoadWatch | undefined {
+    return this.deps.watch;
+  }
+
   stop(): void {
     this.cancel();
   }
 
   /** Notes a read of `count` keys with `bytes` in all. A scan names its start for each of its keys. */
   onRead(command: string, count: number, bytes: number, keyAt: (index: number) => Uint8Array | undefined): void {
+    this.watch?.onRead(command, count, bytes, keyAt);
     const window = this.windows.read.at(-1) as Window;
     if (window.skip >= count) window.skip -= count;
     else {
@@ -119,8 +137,9 @@ export class KeyLoad {
   }
 
   /** Notes the records in the representation of a WriteBatch. */
-  onWritten(representation: Uint8Array, batchIndex: BatchIndex): void {
+  onWritten(representation: Uint8Array, batchIndex: BatchIndex, isRaw = false): void {
     const { count } = batchIndex;
+    if (isRaw) this.watch?.onRawWrites(count, representation.length, storedKeysOf(representation, batchIndex));
     const window = this.windows.written.at(-1) as Window;
     if (window.skip >= count) window.skip -= count;
     else {

@@ -5,6 +5,7 @@ import type { Miss } from "../../../engine/index.js";
 import { userKeyFrom } from "../../../format/codec/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import { isGet } from "../flow/key_load.js";
+import { LOOKUP } from "../flow/load_watch.js";
 import type { DiskFailure, DiskWait } from "../region/disk_waits.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
 import { deadlineOf, type TxnDeps } from "../txn/deps.js";
@@ -104,7 +105,8 @@ export class ReadRun {
   /** Tells the heat map where `count` keys were read. */
   private sample(count: number, bytes: number, keyAt?: (index: number) => Uint8Array): void {
     if (this.ctx.isOfDashboard === true) return;
-    this.deps.metrics.keyLoad?.onRead(this.tag, count, bytes, keyAt ?? ((index) => this.userKeyAt(index)));
+    const command = this.ctx.isLookup === true ? LOOKUP : this.tag;
+    this.deps.metrics.keyLoad?.onRead(command, count, bytes, keyAt ?? ((index) => this.userKeyAt(index)));
   }
 
   /** Only the coprocessor names its keys without their encoding. */

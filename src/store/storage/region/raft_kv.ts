@@ -413,7 +413,7 @@ export class RaftKv implements KvEngine {
     this.inFlight++;
     this.barriers.begin(peer.regionId);
     this.written.note(data, batchIndex);
-    if (kind.isGc !== true) this.deps.metrics.keyLoad?.onWritten(data, batchIndex);
+    if (kind.isGc !== true) this.deps.metrics.keyLoad?.onWritten(data, batchIndex, kind.isTxn !== true);
     peer.onWritten(batchIndex.count, data.length);
     let isAnswered = false;
     const done: WriteCommand["done"] = (result) => {

@@ -38,7 +38,7 @@ const DECLINED = invalidRequest("the store cannot evaluate the adds of this tran
 
 const NO_WAIT = { lockWaitMs: 0 };
 
-interface AddRoundsDeps extends Pick<TxnDeps, "concurrencyManager" | "kv"> {
+interface AddRoundsDeps extends Pick<TxnDeps, "concurrencyManager" | "kv" | "metrics"> {
   readonly rates: AddRates;
   readonly scheduler: Pick<TxnScheduler, "latches" | "runLatched">;
   readonly commitDelay: Pick<CommitDelay, "onCommand">;
@@ -77,6 +77,7 @@ export class AddRounds {
     const names = keys.map((key) => latin1(key));
     if (new Set(names).size < names.length) return DECLINED;
     for (const index of additions.keys()) this.deps.rates.note(keys[index] as Uint8Array);
+    this.deps.metrics.keyLoad?.watch?.onCommit(keys, 0, call.check?.reads);
     const attempt = (): Promise<AddReply> => this.enqueue(call, keys, names);
     let turn: Turn | undefined;
     const lockIn = (reply: AddReply): LockInfo | undefined => {
@@ -237,7 +238,7 @@ async function stamp(members: readonly Member[], maxTs: bigint): Promise<(Adding
   if (lastTs === undefined || firstTs <= maxTs) return undefined;
   const tsOf = (i: number): bigint => firstTs + BigInt(i);
   const failures = members.some(({ call }) => call.check)
-    ? await Promise.all(members.map(async ({ call }, i) => call.check?.(tsOf(i))))
+    ? await Promise.all(members.map(async ({ call }, i) => call.check?.at(tsOf(i))))
     : [];
   return members.map(({ call: { additions, hasExpiries, prewrite } }, i) => {
     return failures[i] ?? { prewrite, additions, hasExpiries, commitTs: tsOf(i) };

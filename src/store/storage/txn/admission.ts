@@ -109,6 +109,7 @@ export class TxnAdmission {
       return undefined;
     }
     this.deps.txnMetrics.onStage(command.tag, "new");
+    if (request.kind === "prewrite") this.deps.metrics.keyLoad?.watch?.onCommit(keys, bytes, check?.reads);
     const startedMs = this.deps.clock.turnMs();
     // Fields are listed: spread copies show in profiles.
     const task: Task<K> = {

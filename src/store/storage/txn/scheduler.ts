@@ -404,9 +404,9 @@ export class TxnScheduler {
       return abandon(() => this.refuse(member, failure));
     };
     const fail = (error: unknown): (() => void) => abandon(() => this.fail(member, error));
-    let verdict: ReturnType<CommitCheck>;
+    let verdict: ReturnType<CommitCheck["at"]>;
     try {
-      verdict = check(commitTs);
+      verdict = check.at(commitTs);
     } catch (error) {
       ends.push(fail(error));
       return false;

@@ -52,6 +52,8 @@ export interface TxnContext extends RequestContext {
   readonly isOwnClient?: boolean;
   /** A read with it returns the lock of a finishing commit at once. */
   readonly mustNotWait?: boolean;
+  /** The keys belong to a page of an index, which takes a further round trip if they are on several stores. */
+  readonly isLookup?: boolean;
   /** Set by `across` if the keys lie in several Regions. */
   readonly span?: RegionSpan;
 }
@@ -192,7 +194,10 @@ export interface GroupedCommand<K extends TxnCommandKind> {
   readonly check?: CommitCheck | undefined;
 }
 
-export type CommitCheck = (commitTs: bigint) => TxnFailure | undefined | Promise<TxnFailure | undefined>;
+export interface CommitCheck {
+  readonly reads: CommitReads;
+  at(commitTs: bigint): TxnFailure | undefined | Promise<TxnFailure | undefined>;
+}
 
 /** What a serializable transaction has read without a lock. */
 export interface CommitReads {

@@ -1,9 +1,9 @@
 /** `rutile ctl backup`: all that a cluster holds, into a directory. */
-import { EMPTY_BYTES, MIB, ToolError } from "../../../base/index.js";
+import { EMPTY_BYTES, MIB, rethrowAssertion, ToolError } from "../../../base/index.js";
 import { GcTooEarlyError } from "../../../client/index.js";
 import { type BackupLocation, backupLocation, parseLocation, SAVE_MS } from "../../../engine/external_storage/index.js";
 import type { ProgressLine } from "../../import_export/index.js";
-import { patiently, RegionShare, snapshotAt, timeOf, withClient } from "../../import_export/index.js";
+import { askPd, patiently, RegionShare, snapshotAt, timeOf, withClient } from "../../import_export/index.js";
 import { type Copying, copyPart, notBegun } from "./copy.js";
 import { BackupJournal, type PartProgress, removeLeftovers } from "./journal.js";
 import {
@@ -22,6 +22,7 @@ import { PIECE_MS_MIN, pieceMs } from "./pieces.js";
 const ANY_KEY = "a";
 /** The default of coprocessor.region-max-size. */
 const REGION_BYTES_MAX = 384 * MIB;
+const SIZE_MARGIN = 1.5;
 
 export type Session = Pick<Access, "config" | "pd"> & { readonly progress: ProgressLine };
 
@@ -58,7 +59,9 @@ export async function backUp(
   const isBase = folders.length > 0;
   const fileBytesMax = async (): Promise<number> => {
     const { regions } = await RegionShare.of(pd, EMPTY_BYTES, EMPTY_BYTES);
-    return regions * REGION_BYTES_MAX;
+    // The Regions of `open()` are larger.
+    const { storage_size: sizeMiB = 0 } = Object(await askPd(pd, "GET", "stats/region").catch(rethrowAssertion));
+    return Math.max(regions * REGION_BYTES_MAX, sizeMiB * MIB * SIZE_MARGIN);
   };
   // A base is in a generation of its store, and each short run would wait for the lock of the one before.
   const outer = backupLocation(where, { fileBytesMax, key, hasOneWriter: isBase });

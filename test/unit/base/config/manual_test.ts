@@ -10,14 +10,16 @@ const HEAD = "| key | default | what |\n|---|---|---|";
 
 /** Keys that few users change. The manual lists only their defaults; --print-default-config describes them. */
 const TUNING = [
-  /^(cdc|import|pessimistic-txn)\./,
+  /^(cdc|import|pessimistic-txn|resolved-ts)\./,
+  /^(gc\.poll-|pd\.retry-)/,
   /^backup\.(num-threads|sst-max-size)/,
   /^coprocessor\.(batch-|.*-keys$)/,
   /^limits\.(?!connections-max|receive-message-size|read-budget-size)/,
-  /^raftstore\.(?!store-liveness|capacity|disk-stall|inspect-|raft-entry-max-size|consistency-check|hibernate-)/,
-  /^schedule\.(enable-|patrol-|tolerant-|max-snapshot-|max-pending-)/,
-  /^server\.(raft-|heavy-load-|concurrent-|max-grpc-|grpc-(raft|concurrent)-|enable-request-batch)/,
-  /^storage\.(flow-control\.|max-ts\.|txn-status-|enable-async-)/,
+  /^raftstore\.(?!store-liveness|capacity|disk-stall|raft-entry-max-size|consistency-check|hibernate-)/,
+  /^schedule\.(enable-|patrol-|tolerant-|max-snapshot-|max-pending-|.*-schedule-limit|max-merge-region-keys)/,
+  /^server\.(raft-|heavy-load-|concurrent-|max-grpc-|grpc-|snap-max-|enable-request-batch)/,
+  /^split\.(?!region-cpu)/,
+  /^storage\.(flow-control\.|max-ts\.|txn-status-|enable-async-|scheduler-)/,
 ];
 const TUNING_INTRO =
   "These keys rarely need a change. `rutile start --print-default-config` describes each of them, " +

@@ -89,6 +89,14 @@ test("limits of a Region follow its split size; what is given stays", () => {
   });
 });
 
+test("the Regions of open() are large unless the user sets a size", () => {
+  const key = "coprocessor.open-region-max-size";
+  assert.is(load("")[key], 2048 * MIB);
+  for (const line of ['region-split-size = "256MiB"', "region-max-keys = 9000000"])
+    assert.is(load(`coprocessor.${line}\n`)[key], 0, line);
+  assert.match(`${problemsOf(`${key} = "2GiB"\ncoprocessor.region-split-size = "1MiB"\n`)}`, "given 2GiB, expected 0B");
+});
+
 /** What is wrong, the lines of the file, the problems. */
 const BAD: readonly (readonly [string, readonly string[], readonly string[]])[] = [
   [

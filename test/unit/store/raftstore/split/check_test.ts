@@ -267,7 +267,7 @@ interface WorkerTest {
   readonly sent: PeerMsg[];
 }
 
-function workerOn(engine: Engine, options: Partial<SplitOptions> = {}): WorkerTest {
+function workerOn(engine: Engine, options: Partial<SplitOptions> = {}, openBytes = 0): WorkerTest {
   const timers = new FakeTimers();
   const sent: PeerMsg[] = [];
   const notify = (_: number, message: PeerMsg): void => {
@@ -275,7 +275,7 @@ function workerOn(engine: Engine, options: Partial<SplitOptions> = {}): WorkerTe
   };
   const worker = new SplitCheckWorker(
     { ...OPTIONS, ...options },
-    { engine, scheduler: testScheduler(timers, undefined, 256), notify },
+    { engine, scheduler: testScheduler(timers, undefined, 256), notify, openMaxBytes: () => openBytes },
   );
   return { worker, timers, sent };
 }
@@ -338,6 +338,31 @@ test("worker: a request to halve comes back with a key, or is answered", async (
   worker.check(testRegion(), NOTHING);
   timers.runAll();
   assert.is(sent.length, 1);
+  await engine.close();
+});
+
+test("worker: PD's repeated order to halve a region starts no second scan", async () => {
+  const engine = await rawEngine([20, 20, 20, 20]);
+  const { worker, timers, sent } = workerOn(engine);
+  const [region, again] = [testRegion(), { ...splitRequest(), reason: "pd" } as const];
+  worker.halve(region, { ...splitRequest(), reason: "pd" });
+  worker.halve(region, again);
+  timers.runAll();
+  assert.equal([sent.length, again.answers.length, worker.counts.all], [1, 1, 1]);
+  await engine.close();
+});
+
+test("worker: the size for open() replaces the limits of bytes and keys, and halves a region", async () => {
+  const engine = await rawEngine(Array.from({ length: 5000 }, () => 20));
+  for (const [openBytes, count] of [
+    [110_000, 0],
+    [90_000, 1],
+  ] as const) {
+    const { worker, timers, sent } = workerOn(engine, {}, openBytes);
+    worker.check(testRegion(), NOTHING);
+    timers.runAll();
+    assert.is(sent[0]?.kind === "splitCheckDone" && sent[0].result.splitKeys.length, count);
+  }
   await engine.close();
 });
 

@@ -60,6 +60,11 @@ const CASES: readonly Case[] = [
     index: 54,
   },
   {
+    what: "a large region keeps more for the peer that lags",
+    view: { matched: [105, 10], sizeBytes: 900 * MIB, oversize: 5 },
+    index: undefined,
+  },
+  {
     what: "too many bytes, replicated further than half",
     view: { matched: [105, 90], sizeBytes: 192 * MIB },
     index: 89,

@@ -1,0 +1,47 @@
+/**
+ * Rejoin checker: neighbours of `open()` that need not be apart merge, also if they are large or hot, because a commit
+ * across Regions is dearer. They must be on the same stores, so such a merge copies nothing and changes no store's size.
+ * Each reason for a split keeps them apart, with a margin, so splits and merges do not undo each other. PURE.
+ */
+import { onSameStores } from "../../../format/region/index.js";
+import { balanceSize, type RegionInfo, storeIds } from "../../core/index.js";
+import { SCHEDULE_DEFAULTS } from "../config.js";
+import { neighboursOf } from "../merge/borders.js";
+import { mergeRegionsOperator } from "../merge/create.js";
+import type { Operator } from "../operator.js";
+import { isOwedElsewhere, openRegionMaxMiB } from "../space.js";
+import { type MergeContext, unfit, whyApart } from "./merge.js";
+
+/** The result stays below this share of the size, of the imbalance and of the pressure that cause a split. */
+const MARGIN = 0.75;
+
+/** The target's leader takes over the source's load. If there is some, one event loop must have room for both. */
+function hasRoom({ cluster, hot }: MergeContext, source: RegionInfo, target: RegionInfo): boolean {
+  if (!hot.isHot(source.meta.id, 1, cluster.nowMs())) return true;
+  const leaders = new Set([source, target].map(({ leader }) => leader?.storeId ?? 0));
+  const pressures = [...leaders].map((id) => {
+    const { meanPressure = Infinity, pressure = Infinity } = cluster.basic.getStore(id)?.stats?.loopLoad ?? {};
+    return Math.max(meanPressure, pressure);
+  });
+  return pressures.reduce((sum, pressure) => sum + pressure) < MARGIN;
+}
+
+/** Returns the operator that merges the region into a neighbour, if one fits. */
+export function checkRejoin(context: MergeContext, region: RegionInfo): Operator | undefined {
+  const { basic, config } = context.cluster;
+  const isDefault = (["maxMergeRegionSizeMiB", "maxMergeRegionKeys"] as const).every(
+    (key) => config[key] === SCHEDULE_DEFAULTS[key],
+  );
+  const roomMiB = openRegionMaxMiB(context, region) * MARGIN - balanceSize(region);
+  if (!isDefault || roomMiB <= 0 || !context.operators.allows("merge")) return undefined;
+  const [target] = neighboursOf(context.cluster, region)
+    .filter((it) => balanceSize(it) <= roomMiB && onSameStores(region.meta, it.meta))
+    .filter((it) => (unfit(context, it, true) ?? whyApart(context, region, it)) === undefined)
+    .filter((it) => hasRoom(context, region, it))
+    .sort((a, b) => balanceSize(a) - balanceSize(b));
+  if (target === undefined || unfit(context, region, true) !== undefined) return undefined;
+  const holders = storeIds(region.meta).flatMap((id) => basic.getStore(id) ?? []);
+  if (isOwedElsewhere(context, region, holders, MARGIN)) return undefined;
+  const built = mergeRegionsOperator(context, region, target, { desc: "rejoin-region", kind: "merge" });
+  return built.ok ? built.value : undefined;
+}

@@ -1,0 +1,98 @@
+/** When the Regions of `open()` split and merge, in whole clusters on virtual time. */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { MINUTE_MS } from "../../../src/base/index.js";
+import { seedOf } from "../../support/seeds.js";
+import { IDLE, TablesCluster, type Workload } from "../hosts/tables.js";
+
+const seed = seedOf(1);
+const evenReads = (rate: number): Workload => ({ rate, draw: (random) => [random()] });
+
+test("three hosts keep one Region below 2 GiB, and the Regions of an upgraded cluster merge", async () => {
+  const cluster = await new TablesCluster(seed, 1400).begin("abc", 6);
+  await cluster.settle();
+  assert.is(cluster.regions.size, 1);
+});
+
+test("Regions stay apart if the user has set sizes, in a store or in PD", async () => {
+  const cluster = await new TablesCluster(seed, 600).begin("abc", 3);
+  cluster.openMaxMiB = 0;
+  await cluster.settle();
+  cluster.openMaxMiB = 2048;
+  await cluster.pd.changeConfig({ "max-merge-region-size": 20 });
+  await cluster.settle();
+  assert.is(cluster.regions.size, 3);
+});
+
+for (const [before, added, sizeMiB, count] of [
+  ["abc", "de", 2000, 1],
+  ["abc", "d", 6000, 3],
+  ["a", "aa", 2000, 1],
+  ["abc", "de", 3000, 12],
+] as const) {
+  test(`${added} beside ${before} take their share of ${sizeMiB} MiB in ${count} Regions, and all rests`, async () => {
+    const cluster = await new TablesCluster(seed, sizeMiB).begin(before, count);
+    await cluster.add(added);
+    await cluster.settle();
+    const [most, least] = [Math.max(...cluster.sizes), Math.min(...cluster.sizes)];
+    assert.ok(least > 0 && most - least <= Math.max(1024, most / 5), `${cluster.sizes}`);
+    assert.ok(cluster.regions.size <= Math.max(count, sizeMiB / 250), `${cluster.regions.size} Regions`);
+  });
+}
+
+for (const [hosts, limitMs] of [
+  ["abc", MINUTE_MS],
+  ["aaa", 2 * MINUTE_MS],
+] as const) {
+  test(`a table that is read evenly spreads over ${hosts}, stays so, and merges when the load has gone`, async () => {
+    const cluster = await new TablesCluster(seed, 100).begin(hosts);
+    cluster.workload = evenReads(6000);
+    await cluster.until(limitMs, "three leaders", () => cluster.leaders === 3);
+    await cluster.settle();
+    assert.equal([cluster.regions.size, cluster.leaders], [3, 3]);
+    cluster.workload = IDLE;
+    await cluster.settle();
+    assert.is(cluster.regions.size, 1);
+  });
+}
+
+test("hot neighbours merge if one loop has room for both", async () => {
+  const cluster = await new TablesCluster(seed, 300).begin("abc", 3);
+  cluster.workload = { rate: 500, draw: (random) => [random(), random()] };
+  await cluster.settle();
+  assert.is(cluster.regions.size, 1);
+});
+
+const tenantOf = (random: () => number): number => Math.floor(random() * 3);
+
+for (const [name, regions, workload] of [
+  ["a loop with room", 1, evenReads(3100)],
+  ["transfers between any two accounts", 1, { rate: 4000, draw: (random) => [random(), random()] }],
+  [
+    "a few transfers among many reads",
+    1,
+    { rate: 6000, draw: (random) => (random() < 0.1 ? [random(), random()] : [random()]) },
+  ],
+  ["one hot key", 1, { rate: 6000, draw: (random) => [random() < 0.95 ? 0.5 : random()] }],
+  ["ascending keys", 1, { rate: 6000, draw: (_, nowMs) => [nowMs / (100 * MINUTE_MS)] }],
+  [
+    "transfers within each of three tenants",
+    3,
+    {
+      rate: 6000,
+      draw: (random) =>
+        Array(2)
+          .fill(tenantOf(random))
+          .map((tenant) => (tenant + random()) / 3),
+    },
+  ],
+] satisfies [string, number, Workload][]) {
+  test(`${name}: ${regions} Regions`, async () => {
+    const cluster = await new TablesCluster(seed, 100).begin("abc");
+    cluster.workload = workload;
+    await cluster.run(10 * MINUTE_MS);
+    assert.equal([cluster.regions.size, cluster.leaders], [regions, regions]);
+  });
+}
+
+test.run();
