@@ -26,7 +26,7 @@ export {
 } from "./collection/definition.js";
 export { finishRemoval } from "./collection/drop.js";
 export { CollectionLayout, fieldOf, unlessInvalid } from "./collection/layout.js";
-export { checkIndex } from "./collection/passes/indexes.js";
+export { checkIndex } from "./collection/passes/check.js";
 export type { CollectionHost } from "./collection/store.js";
 export { closedError, invalidArgument, WARNING_NAME } from "./errors.js";
 export {

@@ -40,7 +40,7 @@ import { type Definition, decodeDefinition, shapeProblem } from "./definition.js
 import { afterRemovals, finishRemoval, markerIn } from "./drop.js";
 import { InvalidRecordError, mismatch, partsText, UniqueIndexError } from "./errors.js";
 import type { LongIntegers, RecordChange } from "./layout.js";
-import { buildIndex } from "./passes/indexes.js";
+import { buildIndex } from "./passes/build.js";
 import { type CollectionHost, CollectionStore, identityOf } from "./store.js";
 import { CollectionWriter } from "./writer.js";
 

@@ -10,7 +10,7 @@ import { adoptWrite, innerOf, type Transaction } from "../txn/transaction.js";
 import { definitionKeyOf } from "./catalog.js";
 import { type Definition, decodeDefinition, encodeDefinition, type IndexShape, indexIn } from "./definition.js";
 import { afterRemovals, BeingDroppedError } from "./drop.js";
-import { beginRebuild, rebuilding } from "./passes/indexes.js";
+import { beginRebuild, rebuilding } from "./passes/build.js";
 import type { CollectionHost, CollectionStore } from "./store.js";
 
 const SWEEP_PAGE = 1024;

@@ -26,7 +26,9 @@ import {
 import { finishRemoval } from "./drop.js";
 import { mismatch } from "./errors.js";
 import { CollectionLayout, rangeOf } from "./layout.js";
-import { buildIndex, checkUnchanged, finishDrop } from "./passes/indexes.js";
+import { buildIndex } from "./passes/build.js";
+import { finishDrop } from "./passes/drop.js";
+import { checkUnchanged } from "./passes/states.js";
 import { type CollectionHost, CollectionStore, firstRevision, transact } from "./store.js";
 import { tracedCollection } from "./traced.js";
 

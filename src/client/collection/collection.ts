@@ -19,7 +19,7 @@ import type { IndexShape } from "./definition.js";
 import { dropCollection } from "./drop.js";
 import { InvalidRecordError, partsText, subjectOf } from "./errors.js";
 import type { RecordChange, RecordVersion } from "./layout.js";
-import { dropIndex } from "./passes/indexes.js";
+import { dropIndex } from "./passes/drop.js";
 import { migrate } from "./passes/steps.js";
 import { getValues } from "./read/gets.js";
 import { joined, OpenIndex, OrderedRecords, snapshotOf } from "./read/ordered.js";

@@ -127,7 +127,7 @@ export interface PassPosition {
   readonly last?: Uint8Array | undefined;
   readonly records: number;
   readonly isDone: boolean;
-  /** Only of a build; see indexes.ts. A process of 0.8.0 stores none. */
+  /** Only of a build; see build.ts. A process of 0.8.0 stores none. */
   readonly mark?: number | undefined;
 }
 
