@@ -120,8 +120,18 @@ export interface HeatJson extends KeyNames {
 /** GET /key-load of a store. */
 export interface KeyLoadJson {
   readonly uptime_ms: number;
-  readonly samples: readonly (readonly [ageMs: number, key: string, keys: number, bytes: number, isRange?: true])[];
+  readonly samples: readonly KeySample[];
 }
+
+/** A sample with a `digest` has only the beginning of a long key. The digest is that of the whole key. */
+export type KeySample = readonly [
+  ageMs: number,
+  key: string,
+  keys: number,
+  bytes: number,
+  isRange?: boolean,
+  digest?: number,
+];
 
 export interface CommandLoad {
   /** Commands since the store started. */

@@ -5,6 +5,7 @@
  * Bounded: each minute keeps fewer than SAMPLES_MAX samples of reads and as many of writes. When they are
  * full, every second one goes, and keys are drawn half as often for the rest of the minute.
  */
+import { crc32 } from "node:zlib";
 import { type Clock, type Prng, rethrowAssertion, type Timers, toHex } from "../../../base/index.js";
 import { type BatchIndex, CF_PREFIX } from "../../../engine/index.js";
 import { decodeBytesAt } from "../../../format/codec/index.js";
@@ -13,8 +14,8 @@ import type { LoadWatch } from "./load_watch.js";
 export const SAMPLES_MAX = 256;
 const WINDOW_MS = 60_000;
 const WINDOWS_MAX = 62;
-/** Longer keys are cut; their beginning says where they are. */
-const KEY_BYTES_MAX = 64;
+/** Longer keys are cut; their beginning says where they are. An hour of such samples fits the 8 MiB that PD reads. */
+const KEY_BYTES_MAX = 192;
 /** The byte of the column family, and "z". */
 export const ENGINE_PREFIX_BYTES = 2;
 
@@ -30,6 +31,8 @@ interface Sample {
   readonly bytes: number;
   /** The key is where a scan or the deletion of a range began. It may be idle, or not exist. */
   readonly isRange: boolean;
+  /** Of a key that was cut: the CRC-32 of the whole key, which tells it from others with the same beginning. */
+  readonly digest: number | undefined;
 }
 
 /** The samples of one minute. */
@@ -48,7 +51,14 @@ export interface KeyLoadReport {
   /** A PD of 0.8.0 names no hot keys from a report without it. */
   readonly marks_ranges: true;
   /** Each stands for so many keys and bytes. Ages need no agreement between clocks. */
-  readonly samples: readonly (readonly [ageMs: number, key: string, keys: number, bytes: number, isRange?: true])[];
+  readonly samples: readonly (readonly [
+    ageMs: number,
+    key: string,
+    keys: number,
+    bytes: number,
+    isRange?: boolean,
+    digest?: number,
+  ])[];
 }
 
 export interface KeyLoadDeps {
@@ -155,8 +165,9 @@ export class KeyLoad {
   report(direction: LoadDirection, lastMs = Number.POSITIVE_INFINITY): KeyLoadReport {
     const nowMs = this.deps.clock.monotonicMs();
     const samples = this.windows[direction].flatMap(({ samples: drawn, weight }) =>
-      drawn.map(({ atMs, bytes, isRange, key }) => {
+      drawn.map(({ atMs, bytes, digest, isRange, key }) => {
         const sample = [Math.round(nowMs - atMs), key, weight, Math.round(bytes * weight)] as const;
+        if (digest !== undefined) return [...sample, isRange, digest] as const;
         return isRange ? ([...sample, true] as const) : sample;
       }),
     );
@@ -172,7 +183,8 @@ export class KeyLoad {
     for (; index < count; index += 1 + prng.below(2 * window.weight - 1)) {
       const [key, bytes = 0, isRange = false] = at(index) ?? [];
       if (key === undefined) break;
-      window.samples.push({ atMs, key: toHex(key.subarray(0, KEY_BYTES_MAX)), bytes, isRange });
+      const digest = key.length > KEY_BYTES_MAX ? crc32(key) : undefined;
+      window.samples.push({ atMs, key: toHex(key.subarray(0, KEY_BYTES_MAX)), bytes, isRange, digest });
       if (window.samples.length === SAMPLES_MAX) this.thin(window);
     }
     window.skip = Math.max(0, index - count);
