@@ -37,24 +37,22 @@ export function printWireKey(wireKey: Uint8Array, show: (key: Uint8Array) => str
   return `${kind}/${keyspaceId}${key.length === 0 ? "" : ` ${printKey(key, show)}`}`;
 }
 
-/** A number has so many bytes after its code. */
-const NUMBER_BYTES = 8;
-/** Whole parts are looked for in so many bytes; each byte costs an attempt. */
-const WHOLE_BYTES_MAX = 64;
+/** The end of a part is looked for in so many of the last bytes; each byte costs an attempt. */
+const DROPPED_BYTES_MAX = 64;
 
 /**
- * Returns a text for the first bytes of an array: the least array that begins with them, or else their
- * whole parts and "…". Returns undefined for bytes with which no array begins, and for plain text.
+ * Returns a text for the first bytes of an array: its whole parts, the beginning of a string, and "…". It never
+ * reads as a whole key. Returns undefined for bytes with which no array begins, and for plain text.
  */
 export function cutArrayText(start: Uint8Array): string | undefined {
   if (isPlainText(start)) return undefined;
-  for (let added = 0; added <= NUMBER_BYTES; added++) {
-    const least = arrayKeyText(concatBytes(start, new Uint8Array(added)));
-    if (least !== undefined) return least;
-  }
-  for (let length = Math.min(start.length - 1, WHOLE_BYTES_MAX); length > 0; length--) {
-    const whole = arrayKeyText(start.subarray(0, length));
+  for (let length = start.length; length > Math.max(0, start.length - DROPPED_BYTES_MAX); length--) {
+    const begun = start.subarray(0, length);
+    const whole = arrayKeyText(begun);
     if (whole !== undefined) return `${whole.slice(0, -1)},…]`;
+    // A zero ends a string.
+    const closed = arrayKeyText(concatBytes(begun, new Uint8Array(1)));
+    if (closed?.endsWith('"]')) return `${closed.slice(0, -2)}…`;
   }
   return undefined;
 }

@@ -2,11 +2,11 @@
  * The heat map. PD knows the load of whole Regions; where these are few, their rows are divided by the
  * keys that the stores have sampled. Keys are hex here, which sorts as they do. PURE.
  */
-import { fromHex, lowerBound, toHex } from "../../base/index.js";
-import { decodeArrayKey, printWireKey, wireKeyOf } from "../../format/codec/index.js";
+import { lowerBound, toHex } from "../../base/index.js";
+import { decodeArrayKey, wireKeyOf } from "../../format/codec/index.js";
 import type { FlowKind, HeatMap } from "../index.js";
-import { rowPrinter, userKeyOf, withKeyNames } from "./key_names.js";
-import type { HeatJson, KeyLoadJson } from "./web/types.js";
+import { rowPrinter, sampleName, userKeyOf, withKeyNames } from "./key_names.js";
+import type { HeatJson, KeyLoadJson, KeySample } from "./web/types.js";
 
 /** A map with so many Regions is not divided, and a divided one has about as many rows. */
 export const DIVIDED_ROWS = 32;
@@ -23,32 +23,29 @@ const HOT_ROWS_MAX = 3;
 /** The list has so many hot keys of so long a time. */
 const HOT_KEYS_MAX = 10;
 export const HOT_MS = 300_000;
-/** Where stores cut the keys that they sample. */
-const SAMPLED_BYTES_MAX = 64;
 
 type Loads = readonly (KeyLoadJson | undefined)[];
-type Sample = KeyLoadJson["samples"][number];
 
-function samplesOf(loads: Loads, lastMs: number): Sample[] {
+function samplesOf(loads: Loads, lastMs: number): KeySample[] {
   return loads.flatMap((load) => load?.samples ?? []).filter(([ageMs]) => ageMs < lastMs);
 }
 
-function amountOf([, , keys, bytes]: Sample, kind: FlowKind): number {
+function amountOf([, , keys, bytes]: KeySample, kind: FlowKind): number {
   return kind.endsWith("Bytes") ? bytes : keys;
 }
 
 /** Returns the hot keys, the hottest first. A range says nothing about the key at which it begins. */
-function hotKeys(samples: readonly Sample[], kind: FlowKind): { key: string; amount: number; share: number }[] {
-  const sums = new Map<string, { amount: number; drawn: number }>();
-  let total = 0;
-  for (const sample of samples.filter(([, , , , isRange]) => !isRange)) {
-    const { amount = 0, drawn = 0 } = sums.get(sample[1]) ?? {};
-    sums.set(sample[1], { amount: amount + amountOf(sample, kind), drawn: drawn + 1 });
-    total += amountOf(sample, kind);
-  }
-  return [...sums]
-    .filter(([, { amount, drawn }]) => drawn >= HOT_SAMPLES_MIN && amount / total >= HOT_SHARE)
-    .map(([key, { amount }]) => ({ key, amount, share: amount / total }))
+function hotKeys(
+  samples: readonly KeySample[],
+  kind: FlowKind,
+): { sample: KeySample; amount: number; share: number }[] {
+  const ofKeys = samples.filter(([, , , , isRange]) => !isRange);
+  const sumOf = (some: readonly KeySample[]): number => some.reduce((sum, each) => sum + amountOf(each, kind), 0);
+  const total = sumOf(ofKeys);
+  return [...Map.groupBy(ofKeys, ([, key, , , , digest]) => `${key} ${digest}`).values()]
+    .filter((drawn) => drawn.length >= HOT_SAMPLES_MIN)
+    .map((drawn) => ({ sample: drawn[0] as KeySample, amount: sumOf(drawn), share: sumOf(drawn) / total }))
+    .filter(({ share }) => share >= HOT_SHARE)
     .sort((a, b) => b.amount - a.amount);
 }
 
@@ -57,11 +54,7 @@ export function hottestOf(kind: FlowKind, loads: Loads): Pick<HeatJson, "hottest
   const counted = loads.filter((load) => load !== undefined);
   if (counted.length === 0) return {};
   const hot = hotKeys(samplesOf(counted, HOT_MS), kind).slice(0, HOT_KEYS_MAX);
-  const print = rowPrinter(hot.map(({ key }) => key));
-  const hottest = hot.map(({ key, ...load }) => {
-    const more = key.length < 2 * SAMPLED_BYTES_MAX ? "" : " …";
-    return { name: printWireKey(fromHex(key), print) + more, ...load };
-  });
+  const hottest = hot.map(({ sample, ...load }) => ({ name: sampleName(sample), ...load }));
   return { hottest, ...(counted.length < loads.length && { lacksStores: true }) };
 }
 
@@ -129,10 +122,10 @@ export function boundariesOf(sampled: readonly string[], most: number): string[]
 }
 
 /** As `boundariesOf`, with a row for each of the hottest keys, which is then the label of its load. */
-function rowStarts(samples: readonly Sample[], kind: FlowKind, most: number): string[] {
+function rowStarts(samples: readonly KeySample[], kind: FlowKind, most: number): string[] {
   const sampled = [...new Set(samples.map(([, key]) => key))].sort();
   const hot = hotKeys(samples, kind).slice(0, Math.min(HOT_ROWS_MAX, Math.floor((most - 1) / 2)));
-  const own = hot.flatMap(({ key }) => sampled.slice(sampled.indexOf(key)).slice(0, 2));
+  const own = hot.flatMap(({ sample: [, key] }) => sampled.slice(sampled.indexOf(key)).slice(0, 2));
   // A branch that begins with one of these keys would be left with an empty row.
   const isTaken = (start: string): boolean => own.includes(sampled.find((key) => key >= start) as string);
   return [...own, ...boundariesOf(sampled, most - own.length).filter((start) => !isTaken(start))];
@@ -176,5 +169,5 @@ export function dividedHeat(heat: HeatJson, kind: FlowKind, loads: Loads): HeatJ
     });
     return { startMs, endMs, values: rates.map(rounded) };
   });
-  return withKeyNames({ keys, columns: divided, isSampled: true }, keys, rowPrinter(samples.map(([, key]) => key)));
+  return withKeyNames({ keys, columns: divided, isSampled: true }, keys, rowPrinter(samples));
 }

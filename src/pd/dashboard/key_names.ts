@@ -5,11 +5,10 @@ import {
   decodeArrayKey,
   inKeyspace,
   printWireKey,
-  TUPLE_CODE,
   textOrHex,
   wireKeyOf,
 } from "../../format/codec/index.js";
-import type { KeyNames } from "./web/types.js";
+import type { KeyNames, KeySample } from "./web/types.js";
 
 /** Returns a sampled key without the prefix of its keyspace. */
 export function userKeyOf(hex: string): Uint8Array {
@@ -17,18 +16,26 @@ export function userKeyOf(hex: string): Uint8Array {
   return inKeyspace(wireKey)?.key ?? wireKey;
 }
 
+/** Returns the name of a sampled key. That of a key which the store has cut ends with "…". */
+export function sampleName([, hex, , , , digest]: KeySample): string {
+  const wireKey = fromHex(hex);
+  if (digest === undefined) return printWireKey(wireKey);
+  const key = userKeyOf(hex);
+  const keyspace = printWireKey(wireKey.subarray(0, wireKey.length - key.length));
+  return `${keyspace && `${keyspace} `}${cutArrayText(key) ?? `${textOrHex(key)} …`}`;
+}
+
 /**
  * Returns how to print the rows of a divided heat map, which begin in the middle of keys. A few bytes of a
- * hash can look like the start of an array, so the sampled keys decide; long ones are cut too.
+ * hash can look like the start of an array, so the sampled keys decide.
  */
-export function rowPrinter(sampled: readonly string[]): (key: Uint8Array) => string {
+export function rowPrinter(samples: readonly KeySample[]): (key: Uint8Array) => string {
   /** One sample speaks for all keys with its first byte. */
   const isArray = new Map<number | undefined, boolean>();
-  for (const hex of new Set(sampled)) {
+  for (const [hex, digest] of new Map(samples.map((sample) => [sample[1], sample[5]]))) {
     const key = userKeyOf(hex);
     if (isArray.has(key[0])) continue;
-    const array = key[0] === TUPLE_CODE.text ? cutArrayText(key) : decodeArrayKey(key);
-    isArray.set(key[0], array !== undefined);
+    isArray.set(key[0], (digest === undefined ? decodeArrayKey(key) : cutArrayText(key)) !== undefined);
   }
   return (key) => (isArray.get(key[0]) ? cutArrayText(key) : undefined) ?? textOrHex(key);
 }

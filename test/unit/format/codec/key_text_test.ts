@@ -26,9 +26,9 @@ test("a key of a keyspace names it, and a text that begins alike does not", () =
   assert.equal(shown, ['txn/258 ["a"]', "raw/0", "rainy"]);
 });
 
-test("the first bytes of an array read as an array", () => {
+test("the first bytes of an array do not read as a whole key", () => {
   const shown = ["0261", "02610021c0", "02610021", "2161", "ff"].map((hex) => cutArrayText(fromHex(hex)));
-  assert.equal(shown, ['["a"]', '["a",2]', '["a",…]', undefined, undefined]);
+  assert.equal(shown, ['["a…', '["a",…]', '["a",…]', undefined, undefined]);
 });
 
 test.run();
