@@ -1,12 +1,9 @@
 /** The block that a start prints at its end: where everything is and how to try it. */
 import { VERSION } from "../base/index.js";
-import { shellWord } from "../base/os/index.js";
+import { ownCommand, shellWord } from "../base/os/index.js";
 import type { ReadyInfo, UpInfo } from "../node/index.js";
 
-/**
- * How to run this program: by the script of a checkout, or by npx in a project that depends on it.
- */
-const RUTILE = import.meta.url.includes("/node_modules/") ? "npx rutile" : "npm run rutile --";
+const RUTILE = ownCommand();
 
 /** Returns the URL of what a member serves over HTTP. */
 function urlOf({ tls }: ReadyInfo, address: string, path: string): string {

@@ -6,6 +6,7 @@ export { syncDirectory, syncFileData, syncParents, syncParentsLater, syncPathLat
 export { makeDirectory } from "./make_dir.js";
 export { fileMode, folderMode, isOfSharingGroup } from "./modes.js";
 export { nodeOptionsText, ownNodeOptions } from "./node_options.js";
+export { ownCommand } from "./own_command.js";
 export { IS_NODE } from "./runtime.js";
 export { shellWord } from "./shell_word.js";
 export { onStopSignals } from "./signals.js";

@@ -1,5 +1,6 @@
 /** The cluster at a glance: PD's view of it, and whether each store answers now. */
 import { VERSION } from "../../base/index.js";
+import { ownCommand } from "../../base/os/index.js";
 import type { PdView } from "../index.js";
 import { type Liveness, unavailableOf } from "./availability.js";
 import { survey } from "./stores.js";
@@ -33,6 +34,7 @@ export async function overview(
   return {
     atMs: own.nowMs(),
     version: VERSION,
+    command: ownCommand(),
     clusterId: view.clusterId,
     pd: { name, urls: clientUrls, startedMs: own.startedMs },
     gcSafePoint: view.gcSafePoint,

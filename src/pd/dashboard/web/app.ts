@@ -83,7 +83,7 @@ export class App implements Page {
   private readonly viewTask = task(0, async () => this.view.load?.(this));
   private readonly overviewTask = task(OVERVIEW_MS, async () => {
     this.overview = await ask<OverviewJson>("overview", {}, new AbortController().signal);
-    learnNames(this.overview.stores);
+    learnNames(this.overview);
   });
   private readonly tasks = [
     this.overviewTask,

@@ -1,10 +1,20 @@
-/** What the dashboard calls stores and keys. Most answers name a store by its id only; the overview has the names. */
-import type { KeyNames, StoreJson } from "./types.js";
+/**
+ * What the dashboard calls stores, keys and the program. Most answers name a store by its id only; the overview has
+ * the names.
+ */
+import type { KeyNames, OverviewJson } from "./types.js";
 
 let names: ReadonlyMap<number, string | undefined> = new Map();
+let program = "rutile";
 
-export function learnNames(stores: readonly StoreJson[]): void {
+export function learnNames({ command, stores }: OverviewJson): void {
   names = new Map(stores.map(({ id, name }) => [id, name]));
+  program = command;
+}
+
+/** Returns a command as the reader can paste it into a terminal. */
+export function runnable(command: string): string {
+  return command.replace(/^rutile(?= )/, program);
 }
 
 /** "store-2 (id 4)" for a store that `rutile up` has named, else "Store 4". `rutile ctl` takes the id. */

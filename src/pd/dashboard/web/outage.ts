@@ -21,7 +21,7 @@ export function howToStart(stores: readonly StoreJson[]): Child {
   return withCommands(
     stores.some(({ name }) => name !== undefined)
       ? `To start ${them}, stop \`rutile up\` and run it again with the same \`--data-dir\`.`
-      : `To start ${them}, run \`rutile start\` or \`rutile store\` on ${host} as before, with the same data.`,
+      : `To start ${them}, use \`rutile start\` or \`rutile store\` on ${host} as before, with the same data.`,
   );
 }
 

@@ -1,6 +1,6 @@
 /** The pieces that several views are made of. */
 import { type Child, h, s } from "./dom.js";
-import { keyName, storeName } from "./names.js";
+import { keyName, runnable, storeName } from "./names.js";
 import { cutHex, pieces, size, toHex } from "./text.js";
 
 /** Keys and values are cut after this many bytes, unless they are shown alone. */
@@ -53,7 +53,7 @@ export function withoutScheme(url: string): string {
 
 /** Returns a text whose commands stand between backticks. */
 export function withCommands(text: string): Child {
-  return text.split("`").map((part, at) => (at % 2 === 0 ? part : h("code", { class: "command" }, part)));
+  return text.split("`").map((part, at) => (at % 2 === 0 ? part : h("code", { class: "command" }, runnable(part))));
 }
 
 /** Returns what stands in place of a view that has no answer yet. */

@@ -61,6 +61,8 @@ export interface OverviewJson {
   /** PD's time of the answer. Ages count from it, so they stand still when no answer comes. */
   readonly atMs: number;
   readonly version: string;
+  /** What stands for `rutile` in a terminal, where PD is installed. */
+  readonly command: string;
   readonly clusterId: string;
   readonly pd: {
     readonly name: string;

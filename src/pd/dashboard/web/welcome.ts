@@ -1,5 +1,6 @@
 /** What a cluster without keys shows: how to connect to it, and write the first one. */
 import { type Child, h } from "./dom.js";
+import { runnable } from "./names.js";
 import { PORTLESS, withoutScheme } from "./parts.js";
 import type { KeysJson, OverviewJson } from "./types.js";
 
@@ -34,7 +35,7 @@ export function welcome({ pd }: OverviewJson, none: KeysJson): Child {
     { id: "welcome" },
     h("h2", {}, none.hasKeyspaces ? "The default keyspace has no keys yet" : "There are no keys yet"),
     h("p", {}, "Write the first one from a terminal:"),
-    h("pre", {}, h("code", {}, `rutile ctl ${flags} put hello world`)),
+    h("pre", {}, h("code", {}, runnable(`rutile ctl ${flags} put hello world`))),
     h("p", {}, "Or from a program:"),
     h("pre", {}, h("code", {}, program.join("\n"))),
     note !== undefined && h("p", { class: "muted small" }, note),

@@ -291,8 +291,8 @@ test("pauses and temporary settings show with the commands that end them", async
   await post("config/schedule?ttlSecond=600", { "max-merge-region-size": 0 });
   const page = await open(context, "overview");
   await shows(page, "balance-leader-scheduler is paused for more than a year");
-  await shows(page, "rutile ctl scheduler resume balance-leader-scheduler");
-  await shows(page, "schedule.max-merge-region-size = 0. To end that now: rutile ctl config end-temporary");
+  await shows(page, "npm run rutile -- ctl scheduler resume balance-leader-scheduler");
+  await shows(page, "schedule.max-merge-region-size = 0. To end that now: npm run rutile -- ctl config end-temporary");
 });
 
 test("10,000 regions are pages of 50", (context) =>

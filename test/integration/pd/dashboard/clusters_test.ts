@@ -135,7 +135,7 @@ test("without a majority, the views of data say one sentence, and come back with
         await problemOf(page).innerText(),
         "The keys cannot be read at the moment; the dashboard keeps trying.",
       );
-      await shows(page, "To start them, run rutile start or rutile store on each host as before");
+      await shows(page, "To start them, use npm run rutile -- start or npm run rutile -- store on each host as before");
       assert.not.ok(await page.locator("#old").isVisible(), "nothing is shown that could be old");
     }
     await cluster.restart(1);
@@ -187,7 +187,7 @@ test("a full disk is named above every view, and without the browser of keys no 
       await page.locator("#state", { hasText: "All 3 stores answerAny one host may fail" }).waitFor();
       const command = await page.locator("#welcome pre").first().innerText();
       const words = command.replace("FILE", join(machines.dir, "secret")).split(" ");
-      assert.is((await runCtl("--timeout", "60", ...words.slice(2))).code, 0, command);
+      assert.is((await runCtl("--timeout", "60", ...words.slice(words.indexOf("ctl") + 1))).code, 0, command);
       await follow(page, "Keys");
       await shows(page, "world");
       await machines.at(3).kill();

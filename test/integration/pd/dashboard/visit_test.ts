@@ -75,7 +75,8 @@ test("an empty server says how to write the first key, and warns of nothing", as
   assert.match(await page.locator("main").innerText(), /^Overview\s+There are no keys yet/);
   assert.is(await page.locator(".warn, .bad").count(), 0);
   const command = await page.locator("#welcome pre").first().innerText();
-  assert.is((await runCtl("--timeout", "60", ...command.split(" ").slice(2))).code, 0, command);
+  const words = command.split(" ");
+  assert.is((await runCtl("--timeout", "60", ...words.slice(words.indexOf("ctl") + 1))).code, 0, command);
   await page.clock.fastForward(5000);
   await page.locator("#welcome").waitFor({ state: "detached" });
 });

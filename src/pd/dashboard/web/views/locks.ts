@@ -2,7 +2,7 @@
 import { keyspaceIn, keyspaceView } from "../answers.js";
 import { type Child, h } from "../dom.js";
 import type { View } from "../page.js";
-import { badge, type Column, table, textLines } from "../parts.js";
+import { badge, type Column, table, textLines, withCommands } from "../parts.js";
 import { dateTime, duration } from "../text.js";
 import type { LockJson, LocksJson } from "../types.js";
 
@@ -42,8 +42,7 @@ export const LOCKS: View = {
         users.some(({ overdueMs }) => overdueMs !== undefined) &&
           "An overdue holder has died or cannot renew its lease. A caller that waits gets the lock within one lease. ",
         "Of the calls that wait in one client, only the earliest is shown. ",
-        h("code", {}, "rutile ctl lock"),
-        " lists all locks, and frees one.",
+        withCommands("`rutile ctl lock` lists all locks, and frees one."),
       ),
     ];
   }),

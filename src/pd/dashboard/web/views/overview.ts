@@ -1,7 +1,7 @@
 /** The cluster at a glance: what is wrong, the main figures, and each store. */
 import type { Child } from "../dom.js";
 import { h } from "../dom.js";
-import { storeName } from "../names.js";
+import { runnable, storeName } from "../names.js";
 import { howToStart } from "../outage.js";
 import { hrefOf, type Page, type View } from "../page.js";
 import { asking, badge, type Column, type Tone, table, tile, usage, withAddresses, withoutScheme } from "../parts.js";
@@ -113,7 +113,7 @@ function lasting(leftMs: number): string {
 /** Returns what holds scheduling back, each with the command that ends it. */
 function holdsOf({ pauses, temporary }: OverviewJson): Child {
   const notice = (text: string, command: string): Child =>
-    h("p", { class: "notice warn" }, `${text}. To end that now: `, h("code", {}, command));
+    h("p", { class: "notice warn" }, `${text}. To end that now: `, h("code", {}, runnable(command)));
   const values = temporary.map(({ key, value }) => `${key} = ${value}`).join(", ");
   const longest = Math.max(...temporary.map(({ leftMs }) => leftMs));
   return [

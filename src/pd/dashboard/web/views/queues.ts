@@ -3,7 +3,7 @@ import { type Answered, answered, ask, keyspaceChoice, keyspaceIn, keyspaceNames
 import { type Child, h } from "../dom.js";
 import { filterForm } from "../form.js";
 import { hrefOf, type Page, type Query, type View } from "../page.js";
-import { asking, bytes, type Column, choice, pager, table, textLines } from "../parts.js";
+import { asking, bytes, type Column, choice, pager, table, textLines, withCommands } from "../parts.js";
 import { dateTime, whole } from "../text.js";
 import type { JobJson, JobStateJson, JobsJson, QueuesJson, ScheduleJson, ShownValue } from "../types.js";
 
@@ -120,7 +120,7 @@ function drawJobs(page: Page, { countedMax, counts, jobs, next, schedules }: Job
       First: after !== undefined && hrefTo(page, { queue, state }),
       Next: next !== undefined && hrefTo(page, { queue, state, after: next }),
     }),
-    h("p", { class: "muted small" }, h("code", {}, "rutile ctl queue"), " retries and discards jobs."),
+    h("p", { class: "muted small" }, withCommands("`rutile ctl queue` retries and discards jobs.")),
     schedules.length > 0 && [
       h("h2", {}, "Schedules"),
       table("Schedules", SCHEDULE_COLUMNS, schedules, ({ name }) => name),
