@@ -1,9 +1,10 @@
 /** Finds the page of keys that the dashboard asks for, among raw or transactional keys. */
-import { compareBytes, EMPTY_BYTES, fromHex, MIB, nextKey, toHex, utf8Decode } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, fromHex, MIB, nextKey, toHex } from "../../base/index.js";
 import type { KeyRange, KvPair, ScanOptions } from "../../client/index.js";
 import { arrayKeyText } from "../../format/codec/index.js";
+import { PairFilter } from "./pair_filter.js";
 import { collectionFacts } from "./records.js";
-import { type PrefixReading, readingsOf, spellingsOf, typedArray } from "./typed_keys.js";
+import { likeliestReading, type PrefixReading, readingsOf } from "./typed_keys.js";
 import { ValueTexts } from "./values.js";
 import type { KeysJson, PairJson } from "./web/types.js";
 
@@ -44,8 +45,7 @@ async function readingIn(scanner: Scanner, typed: Uint8Array): Promise<PrefixRea
     const { omits: _, ...range } = reading;
     for await (const _pair of scanner.scan({ ...range, limit: 1, keyOnly: true })) return reading;
   }
-  const isLast = readings.length === 1 || typedArray(utf8Decode(typed)) !== undefined;
-  return readings.at(isLast ? -1 : -2) as PrefixReading;
+  return likeliestReading(typed);
 }
 
 /** Returns where the page begins; undefined if it is the first one of `range`. */
@@ -80,27 +80,22 @@ export async function findPage(
   return { page: { ...found, pairs, ...(start && { previous: toHex(start) }) }, range };
 }
 
-function includes(bytes: Uint8Array, part: Uint8Array): boolean {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf(part) >= 0;
-}
-
 /**
- * Returns the first `limit` pairs whose key or value `contains` some bytes, or the key that they spell. It returns
- * fewer when their values are long, or when it has searched far.
+ * Returns the first `limit` pairs whose key or value `contains` what was typed. It returns fewer when their values
+ * are long, or when it has searched far.
  */
 export async function pageOf(pairs: AsyncIterable<KvPair>, limit: number, contains = EMPTY_BYTES): Promise<KeysJson> {
-  const wanted = spellingsOf(contains);
+  const filter = new PairFilter(contains);
   const texts = new ValueTexts(limit);
   const page: PairJson[] = [];
-  let [bytes, examined, examinedBytes] = [0, 0, 0];
+  let [bytes, examined] = [0, 0];
   for await (const { key, value } of pairs) {
-    const isFar = examined === SEARCH_PAIRS || examinedBytes > SEARCH_BYTES;
+    const isFar = examined === SEARCH_PAIRS || filter.costBytes > SEARCH_BYTES;
     if (page.length === limit || bytes > LIST_BYTES || isFar) {
       return { pairs: page, examined, next: toHex(key) };
     }
     examined++;
-    examinedBytes += key.length + value.length;
-    if (!wanted.some((part) => includes(key, part) || includes(value, part))) continue;
+    if (!filter.fits(key, value)) continue;
     bytes += value.length;
     page.push({ key: toHex(key), ...arrayOf(key), ...texts.preview(value, key), ...collectionFacts(key, value) });
   }

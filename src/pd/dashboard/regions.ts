@@ -1,5 +1,5 @@
 /** Chooses, orders and pages regions for the dashboard. PURE. */
-import { compareBytes, concatBytes, parseBytes, rethrowAssertion, toHex, utf8 } from "../../base/index.js";
+import { compareBytes, concatBytes, toHex } from "../../base/index.js";
 import { DEFAULT_KEYSPACE_ID, inKeyspace, keyspacePrefix, wireKeyOf } from "../../format/codec/index.js";
 import { PEER_ROLE_NAMES } from "../../format/region/index.js";
 import type { PdView, RegionInfo } from "../index.js";
@@ -29,18 +29,9 @@ const AMOUNTS: Readonly<Record<Exclude<RegionSort, "key">, (region: RegionInfo) 
   written: ({ stats }) => Number(stats.bytesWritten),
 };
 
-function keyOf(text: string): Uint8Array {
-  try {
-    return text.startsWith("0x") ? parseBytes(text) : typedKey(text);
-  } catch (error) {
-    rethrowAssertion(error);
-    return utf8(text);
-  }
-}
-
 /** Where Regions lie in keyspaces, a text or an array stands for both keys of the default one. */
 function keysOf(text: string, view: PdView): Uint8Array[] {
-  const key = keyOf(text);
+  const key = typedKey(text);
   const isInKeyspace = ({ meta }: RegionInfo) => inKeyspace(wireKeyOf(meta.startKey)) !== undefined;
   if (text === "" || text.startsWith("0x") || !view.regions().some(isInKeyspace)) return [key];
   const kinds = ["raw", "txn"] as const;

@@ -10,6 +10,7 @@ import {
   type KeyPart,
   omittedBy,
   parseArrayKey,
+  SECTION,
 } from "../../format/codec/index.js";
 
 /** The keys that one reading of a text stands for. */
@@ -18,6 +19,12 @@ export interface PrefixReading {
   /** Present where not all keys with the prefix belong to it. */
   readonly end?: Uint8Array;
   readonly omits?: ((key: Uint8Array) => boolean) | undefined;
+}
+
+/** The whole parts of an array, and the `stem` of a string that is not closed. */
+interface BegunArray {
+  readonly parts: KeyPart[];
+  readonly stem: string | undefined;
 }
 
 /** The escapes of `pieces` in web/text.ts: a byte, or a character. */
@@ -29,6 +36,14 @@ const LETTER_ESCAPES: Readonly<Record<string, string>> = { b: "\b", f: "\f", n: 
 const STRING = /(["'`])((?:\\.|(?!\1)[^\\])*)(\1|$)/gs;
 /** Bytes as Node prints them. A string is matched too, so that its content stays as it is. */
 const NODE_BYTES = /"(?:\\.|[^"\\])*"|<Buffer ([\da-f ]*)>|Uint8Array\(\d+\) \[([\d,\s]*)\]/g;
+
+const HEX = /^0x((?:[\da-f]{2})+)$/i;
+
+/** Phones and word processors curl quotes. A string in double quotes may have a curly apostrophe of its own. */
+function quotingsOf(text: string): string[] {
+  const doubles = text.replace(/[“”„]/g, '"');
+  return [...new Set([text, doubles, doubles.replace(/[‘’‚]/g, "'")])];
+}
 
 /** Returns JSON in which bytes are written as an array key has them. */
 function withHexBytes(json: string): string {
@@ -43,8 +58,10 @@ function charOf(escaped: string): string {
   return String.fromCodePoint(Number.parseInt(escaped.slice(2).replace("{", ""), 16));
 }
 
-/** Returns the bytes that the dashboard shows as `text`. */
+/** Returns the bytes that the dashboard shows as `text`, or that it spells in hex after 0x. */
 function shownBytes(text: string): Uint8Array {
+  const hex = HEX.exec(text)?.[1];
+  if (hex !== undefined) return fromHex(hex);
   const bytesOf = (part: string, at: number): Uint8Array => {
     if (at % 2 === 0) return utf8(part);
     return part.includes("{") ? utf8(charOf(part)) : fromHex(part.slice(2));
@@ -52,8 +69,8 @@ function shownBytes(text: string): Uint8Array {
   return concatBytes(...text.split(SHOWN_ESCAPE).map(bytesOf));
 }
 
-/** Returns the whole parts of an array as JSON or Node writes it, and the `stem` of a string that is not closed. */
-function begunArray(text: string): { readonly parts: KeyPart[]; readonly stem: string | undefined } | undefined {
+/** Returns the beginning of an array as JSON or Node writes it. */
+function begunArray(text: string): BegunArray | undefined {
   if (!text.trimStart().startsWith("[")) return undefined;
   let stem: string | undefined;
   const json = text.trim().replace(STRING, (_, _quote, body: string, closing: string) => {
@@ -69,10 +86,14 @@ function begunArray(text: string): { readonly parts: KeyPart[]; readonly stem: s
   return parts && { parts, stem };
 }
 
+function partsOf({ parts, stem }: BegunArray): KeyPart[] {
+  return stem === undefined ? parts : [...parts, stem];
+}
+
 /** Returns the array that a text spells or begins; undefined if it is none. */
 export function typedArray(text: string): KeyPart[] | undefined {
-  const { parts, stem } = begunArray(text) ?? {};
-  return parts && (stem === undefined ? parts : [...parts, stem]);
+  const [begun] = arraysOf(text);
+  return begun && partsOf(begun);
 }
 
 /** Returns the bytes of the key that a text most likely spells. */
@@ -81,9 +102,18 @@ export function typedKey(text: string): Uint8Array {
   return parts === undefined ? shownBytes(text) : encodeArrayKey(parts);
 }
 
-/** A text that is no array stands for the beginning of the first part of one. */
-function arrayReading(text: string): PrefixReading {
-  const { parts, stem } = begunArray(text) ?? { parts: [], stem: utf8Decode(shownBytes(text.trim())) };
+/** Returns the arrays that a text may begin. A program knows the record ["user","#record",7] as 7 in "user". */
+function arraysOf(text: string): BegunArray[] {
+  const arrays = quotingsOf(text).flatMap((each) => begunArray(each) ?? []);
+  const records = arrays.flatMap(({ parts: [name, ...key], stem }) =>
+    typeof name === "string" && (key.length > 0 || stem !== undefined)
+      ? [{ parts: [name, SECTION.record, ...key], stem }]
+      : [],
+  );
+  return [...arrays, ...records];
+}
+
+function arrayReading({ parts, stem }: BegunArray): PrefixReading {
   const { end, start } = stem === undefined ? arrayPrefixRange(parts) : arrayStemRange(parts, stem);
   return { prefix: start, end, omits: omittedBy(parts) };
 }
@@ -94,17 +124,42 @@ function textOf(typed: Uint8Array): string | undefined {
   return text.trim() !== "" && equalBytes(utf8(text), typed) ? text : undefined;
 }
 
-/** Returns typed bytes, and the key that they spell if that is another one. */
-export function spellingsOf(typed: Uint8Array): Uint8Array[] {
-  const text = textOf(typed);
-  const key = text === undefined ? typed : typedKey(text);
-  return equalBytes(key, typed) ? [typed] : [typed, key];
+function distinct(keys: readonly Uint8Array[]): Uint8Array[] {
+  return [...new Map(keys.map((key) => [toHex(key), key])).values()];
 }
 
-/** Returns the prefixes that typed bytes may stand for: first the bytes themselves, and last an array. */
-export function readingsOf(typed: Uint8Array): PrefixReading[] {
+/** Returns typed bytes, and the other bytes and keys that they spell. */
+export function spellingsOf(typed: Uint8Array): Uint8Array[] {
   const text = textOf(typed);
+  if (text === undefined) return [typed];
+  return distinct([typed, shownBytes(text), ...arraysOf(text).map((array) => encodeArrayKey(partsOf(array)))]);
+}
+
+/** Returns the texts that typed bytes may stand for: themselves, and the text that the dashboard shows that way. */
+export function textsOf(typed: Uint8Array): string[] {
+  const text = textOf(typed)?.trim();
+  if (text === undefined) return [];
+  const shown = HEX.test(text) ? undefined : textOf(shownBytes(text));
+  return [...new Set([text, shown ?? text])];
+}
+
+/** Returns the prefixes that typed bytes may stand for, in the order in which to try them. */
+export function readingsOf(typed: Uint8Array): PrefixReading[] {
+  const text = textOf(typed)?.trim();
   if (text === undefined) return [{ prefix: typed }];
-  const shown = shownBytes(text.trim());
-  return [{ prefix: typed }, ...(equalBytes(shown, typed) ? [] : [{ prefix: shown }]), arrayReading(text)];
+  const shown = quotingsOf(text).map(shownBytes);
+  // Tools print a text that begins with 0x as hex, so hex comes first.
+  const prefixes = distinct(HEX.test(text) ? [...shown, typed] : [typed, ...shown]);
+  const arrays = arraysOf(text);
+  // A text that is no array stands for the beginning of the first part of one.
+  const stems = prefixes.flatMap((prefix) => textOf(prefix) ?? []).map((stem) => ({ parts: [], stem }));
+  return [...prefixes.map((prefix) => ({ prefix })), ...(arrays.length > 0 ? arrays : stems).map(arrayReading)];
+}
+
+/** Returns the prefix that typed bytes most likely stand for. */
+export function likeliestReading(typed: Uint8Array): PrefixReading {
+  const text = textOf(typed)?.trim();
+  if (text === undefined) return { prefix: typed };
+  const [array] = arraysOf(text);
+  return array === undefined ? { prefix: shownBytes(text) } : arrayReading(array);
 }

@@ -9,8 +9,21 @@ const PREVIEW_BYTES = 200;
 const VALUE_BYTES = 64 * KIB;
 /** PD's event loop decodes, so one answer has at most twice this many items. Further values stay bytes. */
 const ANSWER_ITEMS = 20_000;
+/** Printing takes time for each element of an array, so only this many bytes are printed with all of them. */
+const COMPLETE_BYTES = 128 * KIB;
 const PREVIEW_LAYOUT = { depth: 2, maxArrayLength: 10 };
 const WHOLE_LAYOUT = { depth: 16, maxArrayLength: 100, compact: 3, breakLength: 80 };
+
+type Layout = InspectOptions & { readonly itemsMax: number };
+
+function decodedText(key: Uint8Array | undefined, value: Uint8Array, layout: Layout): string | undefined {
+  return valueText(value, layout) ?? (key && recordText(key, value, layout));
+}
+
+/** Returns all of a value that the dashboard shows as other text than its bytes; undefined for any other value. */
+export function searchedText(key: Uint8Array, value: Uint8Array): string | undefined {
+  return value.length > COMPLETE_BYTES ? undefined : decodedText(key, value, { itemsMax: ANSWER_ITEMS });
+}
 
 /**
  * The values of one answer. Each has an equal share of the items. Those that come first may also use a reserve, so
@@ -36,10 +49,8 @@ export class ValueTexts {
   }
 
   private shown(value: Uint8Array, length: number, layout: InspectOptions, key?: Uint8Array): ShownValue {
-    const textWithin = (itemsMax: number): string | undefined => {
-      const options = { itemsMax, maxStringLength: length, ...layout };
-      return valueText(value, options) ?? (key && recordText(key, value, options));
-    };
+    const textWithin = (itemsMax: number): string | undefined =>
+      decodedText(key, value, { itemsMax, maxStringLength: length, ...layout });
     let text = textWithin(this.share);
     // An item has at least one byte.
     const extra = Math.min(value.length, this.reserve);

@@ -1,7 +1,7 @@
 /** The pieces that several views are made of. */
 import { type Child, h, s } from "./dom.js";
 import { keyName, runnable, storeName } from "./names.js";
-import { cutHex, pieces, size, toHex } from "./text.js";
+import { cutHex, pieces, size, textToHex } from "./text.js";
 
 /** Keys and values are cut after this many bytes, unless they are shown alone. */
 const SHOWN_BYTES = 96;
@@ -31,13 +31,12 @@ export function bytes(hex: string, max = SHOWN_BYTES, length = hex.length / 2): 
 /** As `bytes`, for a key, which is shown by its name if it has one. */
 export function namedKey(hex: string, max = SHOWN_BYTES): Child {
   const name = keyName(hex);
-  return bytes(name === undefined ? hex : toHex(new TextEncoder().encode(name)), max);
+  return bytes(name === undefined ? hex : textToHex(name), max);
 }
 
 /** Returns lines of a user's text, with hidden characters marked as in `bytes`. */
 export function textLines(lines: readonly string[]): Child {
-  const encoder = new TextEncoder();
-  const shown = lines.map((line, at) => [at > 0 && "\n", marked(toHex(encoder.encode(line)))]);
+  const shown = lines.map((line, at) => [at > 0 && "\n", marked(textToHex(line))]);
   return h("code", { class: "bytes", dir: "ltr" }, shown);
 }
 

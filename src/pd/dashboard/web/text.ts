@@ -94,10 +94,8 @@ export function cutHex(hex: string, max: number): string {
   return cut.slice(0, cut.length - begun.length);
 }
 
-/** Returns the bytes of what somebody typed: text, or what follows 0x as hex, as hex. */
-export function typedToHex(text: string): string {
-  const hex = /^0x((?:[0-9a-f]{2})*)$/i.exec(text)?.[1];
-  return hex?.toLowerCase() ?? toHex(new TextEncoder().encode(text));
+export function textToHex(text: string): string {
+  return toHex(new TextEncoder().encode(text));
 }
 
 export interface Piece {

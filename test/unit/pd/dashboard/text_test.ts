@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../../src/base/index.js";
-import { duration, pieces, roundUp, short, size, timeOfTs, typedToHex } from "../../../../src/pd/dashboard/web/text.js";
+import { duration, pieces, roundUp, short, size, timeOfTs } from "../../../../src/pd/dashboard/web/text.js";
 
 /** Escapes in brackets. */
 function shown(bytes: Uint8Array): string {
@@ -26,13 +26,6 @@ for (const [given, expected] of [
 test("bytes that are no text are shown one by one", () => {
   assert.is(shown(Uint8Array.of(0x41, 0xff, 0x00, 0x42)), "A[\\xff\\x00]B");
   assert.is(shown(new Uint8Array()), "");
-});
-
-test("what is typed is text, or hex after 0x", () => {
-  assert.is(typedToHex("ab"), "6162");
-  assert.is(typedToHex("0xFF00"), "ff00");
-  assert.is(typedToHex("0xF"), "307846");
-  assert.is(typedToHex(""), "");
 });
 
 test("numbers are short", () => {

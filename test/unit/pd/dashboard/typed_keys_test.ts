@@ -46,4 +46,10 @@ test("other keys are found as the list shows them, and as they are", () => {
     assert.equal(spellingsOf(bytes), [bytes]);
 });
 
+test("hex after 0x stands for bytes, and then for a text", () => {
+  const prefixes = (typed: string) => readingsOf(utf8(typed)).map(({ prefix }) => toHex(prefix));
+  assert.equal(prefixes("0xFF00").slice(0, 2), ["ff00", toHex(utf8("0xFF00"))]);
+  assert.is(prefixes("0xF")[0], "307846");
+});
+
 test.run();

@@ -4,7 +4,7 @@ import { type Child, h } from "../dom.js";
 import { jsonLines } from "../json.js";
 import { hrefOf, type Page, queryWith } from "../page.js";
 import { badge, bytes, type Column, choice, panel, table, textLines } from "../parts.js";
-import { count, dateTime, duration, size, timeOfTs, typedToHex } from "../text.js";
+import { count, dateTime, duration, size, textToHex, timeOfTs } from "../text.js";
 import type { ValueJson, VersionJson } from "../types.js";
 
 /** Bytes of a value that is shown alone. */
@@ -17,7 +17,7 @@ const GONE = {
 } as const;
 
 export function keyText(hex: string, array: string | undefined, max?: number): Child {
-  return bytes(array === undefined ? hex : typedToHex(array), max);
+  return bytes(array === undefined ? hex : textToHex(array), max);
 }
 
 /** Returns when a key expires that had `ttlSeconds` left at `atMs`. */

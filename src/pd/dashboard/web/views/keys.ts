@@ -4,7 +4,7 @@ import { type Child, h } from "../dom.js";
 import { type Field, filterForm } from "../form.js";
 import { hrefOf, type Page, type Query, queryWith, type View } from "../page.js";
 import { asking, type Column, choice, pager, table } from "../parts.js";
-import { count, size, typedToHex } from "../text.js";
+import { count, size, textToHex } from "../text.js";
 import type { ChangedJson, KeysJson, KeyspacesJson, PairJson, ValueJson } from "../types.js";
 import { welcome } from "../welcome.js";
 import { expiry, keyPanel, keyText } from "./key_panel.js";
@@ -20,6 +20,7 @@ const FIELDS: readonly Field[] = [
   { name: "start", label: "From key", placeholder: 'user/7, ["user",7] or 0x…' },
 ];
 const SYNTAX = ' Write a text as user/7, an array as ["user",7], and bytes as 0x75ff.';
+const CASE = " The beginning of a key must match in upper and lower case.";
 /** Changes of the address that lead to the first page, with no key open. */
 const FIRST_PAGE = { at: undefined, before: undefined, key: undefined };
 const EVERY_MS = 10_000;
@@ -36,7 +37,7 @@ let keyspaces: readonly string[] = [];
 /** The address holds the filters as they were typed; the server takes hex. */
 function listQuery({ query }: Page): Query {
   const { at, before, keyspace, kind } = Object.fromEntries(query);
-  const filters = FIELDS.map(({ name }) => [name, typedToHex(query.get(name) ?? "")]);
+  const filters = FIELDS.map(({ name }) => [name, textToHex(query.get(name) ?? "")]);
   return { kind, keyspace, at, before, ...Object.fromEntries(filters) };
 }
 
@@ -79,10 +80,10 @@ function form(page: Page): Child {
 
 function whyEmpty(page: Page, { next }: KeysJson): string {
   if (next !== undefined) return "No key fits so far; Next searches further.";
-  const hint =
-    kindOf(page) === "txn" ? " Raw keys are under Raw." : " Keys that transactions wrote are under Transactional.";
+  const searched = ` Only ${kindOf(page) === "txn" ? "transactional" : "raw"} keys were read.`;
   const isFiltered = FIELDS.some(({ name }) => page.query.get(name));
-  return (isFiltered ? `No key fits.${SYNTAX}` : "No key from here on.") + hint;
+  const hints = SYNTAX + (page.query.get("prefix") ? CASE : "");
+  return (isFiltered ? `No key fits.${hints}` : "No key from here on.") + searched;
 }
 
 function list(page: Page, shown: Answered<KeysJson>): Child {
