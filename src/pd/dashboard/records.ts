@@ -13,8 +13,10 @@ import {
 import { SECTION } from "../../format/codec/index.js";
 import type { PairJson } from "./web/types.js";
 
-/** PD's event loop decodes, so a larger record is shown as any other value. */
-const RECORD_BYTES_MAX = 4 * KIB;
+/** PD's event loop decodes, so a larger record gets no fields. */
+const RECORD_BYTES_MAX = 256 * KIB;
+/** More than a table has columns for. */
+const FIELDS_MAX = 100;
 const CELL_LENGTH_MAX = 100;
 
 function cellOf(value: unknown): string {
@@ -24,12 +26,12 @@ function cellOf(value: unknown): string {
 }
 
 export function collectionFacts(key: Uint8Array, value: Uint8Array): Pick<PairJson, "fields" | "recordsPrefix"> {
-  if (value.length > RECORD_BYTES_MAX) return {};
+  const isRecord = sectionOf(key)?.section === SECTION.record;
+  if (value.length > RECORD_BYTES_MAX) return isRecord ? { fields: [] } : {};
   const name = nameOfDefinition(key);
   if (name !== undefined && unlessInvalid(() => decodeDefinition(name, value)))
     return { recordsPrefix: JSON.stringify([name, SECTION.record]) };
-  const record = sectionOf(key)?.section === SECTION.record && (markedValue(value)?.value ?? parsed(value));
-  return isJsonObject(record)
-    ? { fields: Object.entries(record).map(([field, it]) => [escapeControls(field), cellOf(it)]) }
-    : {};
+  const record = isRecord && (markedValue(value)?.value ?? parsed(value));
+  const fields = isJsonObject(record) ? Object.entries(record).slice(0, FIELDS_MAX) : [];
+  return fields.length > 0 ? { fields: fields.map(([field, it]) => [escapeControls(field), cellOf(it)]) } : {};
 }

@@ -13,6 +13,12 @@ const ANSWER_ITEMS = 20_000;
 const COMPLETE_BYTES = 128 * KIB;
 const PREVIEW_LAYOUT = { depth: 2, maxArrayLength: 10 };
 const WHOLE_LAYOUT = { depth: 16, maxArrayLength: 100, compact: 3, breakLength: 80 };
+const COMPLETE_LAYOUT = { ...WHOLE_LAYOUT, depth: null, maxArrayLength: null };
+/** A text has several characters for each byte of its value. */
+const COMPLETE_LENGTH = 4 * COMPLETE_BYTES;
+
+/** What Node prints in place of further elements, characters and levels. */
+const OMISSION = /\.\.\. \d+ more (?:item|character)|\[(?:Object|Array|Map|Set)\]/;
 
 type Layout = InspectOptions & { readonly itemsMax: number };
 
@@ -20,9 +26,11 @@ function decodedText(key: Uint8Array | undefined, value: Uint8Array, layout: Lay
   return valueText(value, layout) ?? (key && recordText(key, value, layout));
 }
 
-/** Returns all of a value that the dashboard shows as other text than its bytes; undefined for any other value. */
+/** Returns the text that the dashboard shows in place of the bytes of a value; undefined if it shows the bytes. */
 export function searchedText(key: Uint8Array, value: Uint8Array): string | undefined {
-  return value.length > COMPLETE_BYTES ? undefined : decodedText(key, value, { itemsMax: ANSWER_ITEMS });
+  // A search finds long strings among the bytes.
+  const layout = value.length > COMPLETE_BYTES && { ...WHOLE_LAYOUT, maxStringLength: PREVIEW_BYTES };
+  return decodedText(key, value, { itemsMax: ANSWER_ITEMS, ...layout });
 }
 
 /**
@@ -32,6 +40,7 @@ export function searchedText(key: Uint8Array, value: Uint8Array): string | undef
 export class ValueTexts {
   private readonly share: number;
   private reserve = ANSWER_ITEMS;
+  private completeBytes = COMPLETE_BYTES;
 
   /** `count`: the most values that the answer has. */
   constructor(count: number) {
@@ -43,9 +52,18 @@ export class ValueTexts {
     return this.shown(value, PREVIEW_BYTES, PREVIEW_LAYOUT, key);
   }
 
-  /** Returns a value that is shown in full. */
+  /** Returns a value that is shown alone: all of it, as long as the bytes of this answer last. */
   whole(value: Uint8Array, key?: Uint8Array): ShownValue {
-    return this.shown(value, VALUE_BYTES, WHOLE_LAYOUT, key);
+    const isComplete = value.length <= this.completeBytes;
+    if (isComplete) this.completeBytes -= value.length;
+    const [length, layout] = isComplete ? [COMPLETE_LENGTH, COMPLETE_LAYOUT] : [VALUE_BYTES, WHOLE_LAYOUT];
+    const shown = this.shown(value, length, layout, key);
+    const { decoded } = shown;
+    const isShortened =
+      decoded === undefined
+        ? value.length > length
+        : decoded.length > length || (!isComplete && OMISSION.test(decoded));
+    return { ...shown, ...(isShortened && { isShortened }) };
   }
 
   private shown(value: Uint8Array, length: number, layout: InspectOptions, key?: Uint8Array): ShownValue {

@@ -109,6 +109,8 @@ export interface Piece {
  * paragraph ends, spaces but the usual one, unassigned characters, fillers.
  */
 const HIDDEN = /[\p{C}\p{DI}\p{Zl}\p{Zp}\u2800]|(?! )\p{Zs}/u;
+/** An emoji or any other character. The joiners and selectors within an emoji can be seen: they shape it. */
+const CHARACTER = /((?=\p{Emoji})\p{RGI_Emoji})|./gsv;
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 function escapeOf(char: string): string {
@@ -119,8 +121,8 @@ function escapeOf(char: string): string {
 
 function charsOf(bytes: Uint8Array): Piece[] {
   try {
-    return Array.from(UTF8.decode(bytes), (char) =>
-      HIDDEN.test(char) ? { text: escapeOf(char), isEscape: true } : { text: char, isEscape: false },
+    return Array.from(UTF8.decode(bytes).matchAll(CHARACTER), ([char, emoji]) =>
+      emoji === undefined && HIDDEN.test(char) ? { text: escapeOf(char), isEscape: true } : { text: char, isEscape: false },
     );
   } catch {
     return Array.from(bytes, (byte) =>

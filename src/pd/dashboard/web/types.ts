@@ -274,13 +274,18 @@ export interface ShownValue {
   /** The value as text, not hex, if the view `values`, a queue or a lock has written it. */
   readonly decoded?: string;
   readonly valueBytes: number;
+  /** Present if a value that is shown alone lacks some of its content. */
+  readonly isShortened?: true;
 }
+
+/** As ShownValue, where there may be no value. */
+export type MaybeValue = Partial<ShownValue> & Pick<ShownValue, "valueBytes">;
 
 export interface PairJson extends ShownValue {
   readonly key: string;
   /** The key as text, not hex, if it is an array: `["user",10]`. */
   readonly array?: string;
-  /** For a record of a collection: the name and the text of each field. */
+  /** For a record of a collection: the name and the text of each field. Empty if it is too large to decode. */
   readonly fields?: readonly (readonly [string, string])[];
   /** For the definition of a collection: the prefix of its records, as text. */
   readonly recordsPrefix?: string;
@@ -313,27 +318,19 @@ export interface ChangedJson {
   readonly hasChanged: boolean;
 }
 
-export interface VersionJson {
+export interface VersionJson extends MaybeValue {
   readonly kind: string;
   readonly startTs: string;
   /** Missing for the lock of a transaction that is not committed. */
   readonly commitTs?: string;
   /** Of a value that expires: reads from this timestamp on do not see it. */
   readonly expiresTs?: string;
-  readonly value?: string;
-  /** As in PairJson. */
-  readonly decoded?: string;
-  readonly valueBytes: number;
 }
 
-export interface ValueJson {
+/** Only a raw key has its value here. */
+export interface ValueJson extends MaybeValue {
   /** As in PairJson. */
   readonly array?: string;
-  /** Of a raw key; missing when there is none. */
-  readonly value?: string;
-  /** As in PairJson. */
-  readonly decoded?: string;
-  readonly valueBytes: number;
   /** As in PairJson. */
   readonly ttlSeconds?: number;
   /** Why a read finds no value; missing if it finds one. "absent": nothing is stored that would tell. */

@@ -189,12 +189,12 @@ test("Previous also goes back through the results of a search", async () => {
 });
 
 test("a key is found as Node prints it, as the list shows it, and half typed", async () => {
-  await db.put(["mood", "❤️"], "array");
-  await db.put("mood/❤️", "text");
+  await db.put(["mood", "❤\u200b"], "array");
+  await db.put("mood/❤\u200b", "text");
   const page = await open(desktop, "keys?contains=❤");
   await eventually("both keys", async () => (await cellsOf(page, "Key")).length === 2);
   const [array = "", text = ""] = await cellsOf(page, "Key");
-  assert.equal([array, text], ['["mood","❤\\u{fe0f}"]', "mood/❤\\u{fe0f}"]);
+  assert.equal([array, text], ['["mood","❤\\u{200b}"]', "mood/❤\\u{200b}"]);
   for (const key of [text, array]) {
     await search(page, "Key or value contains", key);
     await eventually(key, async () => `${await cellsOf(page, "Key")}` === key);

@@ -13,6 +13,8 @@ function shown(bytes: Uint8Array): string {
 
 for (const [given, expected] of [
   ["user/1 ключ 日本 🙂", "user/1 ключ 日本 🙂"],
+  ["❤️ 👩‍👧 1️⃣", "❤️ 👩‍👧 1️⃣"],
+  ["a\ufe0f👩\u200db", "a[\\u{fe0f}]👩[\\u{200d}]b"],
   ["<img src=x onerror=alert(1)>", "<img src=x onerror=alert(1)>"],
   ["a\u202egnp.exe", "a[\\u{202e}]gnp.exe"],
   ["a\u2066b\u200bc\ufeffd", "a[\\u{2066}]b[\\u{200b}]c[\\u{feff}]d"],

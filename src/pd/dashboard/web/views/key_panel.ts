@@ -3,12 +3,11 @@ import type { Answered } from "../answers.js";
 import { type Child, h } from "../dom.js";
 import { jsonLines } from "../json.js";
 import { hrefOf, type Page, queryWith } from "../page.js";
-import { badge, bytes, type Column, choice, panel, table, textLines } from "../parts.js";
+import { badge, bytes, type Column, choice, panel, table, textLines, withCommands } from "../parts.js";
 import { count, dateTime, duration, size, textToHex, timeOfTs } from "../text.js";
-import type { ValueJson, VersionJson } from "../types.js";
+import type { MaybeValue, ValueJson, VersionJson } from "../types.js";
 
-/** Bytes of a value that is shown alone. */
-const VALUE_BYTES = 65_536;
+const SHORTENED = "The value is shortened. `rutile ctl get KEY` prints the current value of a key in full.";
 
 const GONE = {
   expired: "This key has expired. Reads no longer find it.",
@@ -38,10 +37,11 @@ function timeCell(ts: string | undefined): Child {
 }
 
 /** Returns a value that is shown alone: JSON and CBOR indented, unless the reader wants it as it is stored. */
-function wholeValue(page: Page, hex: string, length: number, decoded?: string): Child {
+function wholeValue(page: Page, { decoded, isShortened, value: hex, valueBytes }: MaybeValue): Child {
+  if (hex === undefined) return "–";
   const lines = page.query.has("stored") ? undefined : (decoded?.split("\n") ?? jsonLines(hex));
-  const shown = lines === undefined ? bytes(hex, VALUE_BYTES, length) : textLines(lines);
-  return h("div", { class: "value" }, shown);
+  const shown = lines === undefined ? bytes(hex, hex.length / 2, valueBytes) : textLines(lines);
+  return [h("div", { class: "value" }, shown), isShortened && h("small", { class: "label" }, withCommands(SHORTENED))];
 }
 
 function versionColumns(page: Page, versions: readonly VersionJson[]): readonly Column<VersionJson>[] {
@@ -54,11 +54,7 @@ function versionColumns(page: Page, versions: readonly VersionJson[]): readonly 
       title: "What",
       cell: ({ commitTs, kind }) => badge(commitTs === undefined ? "warn" : "plain", kind),
     },
-    {
-      title: "Value",
-      cell: ({ decoded, value, valueBytes }) =>
-        value === undefined ? "–" : wholeValue(page, value, valueBytes, decoded),
-    },
+    { title: "Value", cell: (version) => wholeValue(page, version) },
     { title: "Committed", cell: ({ commitTs }) => timeCell(commitTs) },
     { title: "Began", cell: ({ startTs }) => timeCell(startTs) },
     ...(versions.some(({ expiresTs }) => expiresTs !== undefined) ? [expires] : []),
@@ -83,16 +79,13 @@ function layouts(page: Page, shown: ValueJson): Child {
 }
 
 function content(page: Page, { answer, atMs }: Answered<ValueJson>): Child {
-  const { decoded, gone, olderVersions = 0, ttlSeconds, value, valueBytes, versions } = answer;
+  const { gone, olderVersions = 0, ttlSeconds, value, valueBytes, versions } = answer;
   const keyOf = ({ kind, startTs }: VersionJson): string => kind + startTs;
   const expires = ttlSeconds !== undefined && [", expires ", expiry(ttlSeconds, atMs)];
   return [
     gone !== undefined && h("p", { class: "notice warn", role: "status" }, GONE[gone]),
     layouts(page, answer),
-    value !== undefined && [
-      wholeValue(page, value, valueBytes, decoded),
-      h("p", { class: "muted small" }, size(valueBytes), expires),
-    ],
+    value !== undefined && [wholeValue(page, answer), h("p", { class: "muted small" }, size(valueBytes), expires)],
     versions.length > 0 && table("Versions", versionColumns(page, versions), versions, keyOf),
     olderVersions > 0 && h("p", { class: "muted small" }, `And ${count(olderVersions, "older version")}.`),
   ];

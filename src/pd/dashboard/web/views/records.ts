@@ -18,9 +18,10 @@ export function valueColumns(page: Page, pairs: readonly PairJson[]): Column<Pai
   const names = [...new Set(pairs.flatMap(({ fields = [] }) => fields.map(([name]) => name)))];
   const columns = names.length > FIELDS_MAX ? [] : names;
   const ofFields = columns.map(
-    (title): Column<PairJson> => ({
+    (title, at): Column<PairJson> => ({
       title,
       cell: ({ fields }) => {
+        if (fields?.length === 0 && at === 0) return h("span", { class: "muted" }, "too large for the table");
         const text = fields?.find(([name]) => name === title)?.[1];
         return text !== undefined && h("span", { class: "field" }, textLines([text]));
       },
