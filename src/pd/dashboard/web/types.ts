@@ -287,10 +287,27 @@ export interface PairJson extends ShownValue {
   readonly array?: string;
   /** For a record of a collection: the name and the text of each field. Empty if it is too large to decode. */
   readonly fields?: readonly (readonly [string, string])[];
-  /** For the definition of a collection: the prefix of its records, as text. */
-  readonly recordsPrefix?: string;
+  /** For the definition of a collection. */
+  readonly collection?: CollectionJson;
   /** Until it expires; 0 = never. Missing where keys cannot expire, or no transactional one of a list does. */
   readonly ttlSeconds?: number;
+}
+
+export interface CollectionJson {
+  /** The prefix of its records, as text. */
+  readonly recordsPrefix: string;
+  /** The fields that identify a record. */
+  readonly key: readonly string[];
+  readonly indexes: readonly IndexJson[];
+}
+
+export interface IndexJson {
+  readonly name: string;
+  readonly state: "building" | "ready" | "dropping";
+  /** Each with its options. */
+  readonly fields: readonly string[];
+  readonly unique: boolean;
+  readonly covering: boolean;
 }
 
 export interface KeyspacesJson {
