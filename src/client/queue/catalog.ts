@@ -7,6 +7,7 @@ import {
   encodeArrayKey,
   type KeyPart,
 } from "../../format/codec/index.js";
+import { sectionIn } from "../records/collection_sections.js";
 import { pathOf, queuePlaceOf, queueRecordOf } from "../records/recognize.js";
 import { withJobs } from "../txn/internal_keys.js";
 import type { Transaction } from "../txn/transaction.js";
@@ -20,22 +21,27 @@ export interface QueueSearch {
   /** The search skips a first part after this many keys, and stops after `keysMax` in all. */
   readonly keysEach: number;
   readonly keysMax: number;
+  /** Resumes at the `next` of an earlier search. */
+  readonly from?: Uint8Array;
 }
 
 export interface FoundQueues {
   readonly names: KeyPart[][];
   /** False if a limit made the search skip keys. */
   readonly isComplete: boolean;
+  /** If it is not complete: a key before which no queue is missing. */
+  readonly next: Uint8Array | undefined;
 }
 
 const PAGE_KEYS = 1024;
 
 class KeyWalk {
   readonly names = new Map<string, KeyPart[]>();
-  isComplete = true;
+  next: Uint8Array | undefined;
   readonly #txn: Transaction;
   readonly #limits: QueueSearch;
   #keys = 0;
+  #collectionKeys = 0;
   #first: { readonly range: KeyRange; keys: number } | undefined;
 
   constructor(txn: Transaction, limits: QueueSearch) {
@@ -57,25 +63,33 @@ class KeyWalk {
       const name = found && latin1(encodeArrayKey(found.queue));
       const isBeyond = name !== undefined && !this.names.has(name) && this.names.size === queuesMax;
       if (isBeyond || this.#keys++ >= keysMax) {
-        this.isComplete = false;
+        this.next ??= key;
         return undefined;
       }
       if (found && name) this.names.set(name, found.queue);
-      const passed = found ? arrayPrefixRange([...found.queue, ...pathOf(found.section)]) : this.#rangeToSkip(parts);
+      const passed = found
+        ? arrayPrefixRange([...found.queue, ...pathOf(found.section)])
+        : (this.#sectionToSkip(parts) ?? this.#rangeToSkip(key, parts));
       if (passed !== undefined) return passed.end;
     }
     return undefined;
   }
 
+  /** Returns the range of a collection's section, which has no queue. A skip discards a page, so it is seldom made. */
+  #sectionToSkip(parts: readonly KeyPart[]): KeyRange | undefined {
+    const isDue = sectionIn(parts) !== undefined && ++this.#collectionKeys % PAGE_KEYS === 0;
+    return isDue ? arrayPrefixRange(parts.slice(0, 2)) : undefined;
+  }
+
   /** Returns the range of the keys with the same first part, once `keysEach` of them have been read. */
-  #rangeToSkip(parts: readonly KeyPart[]): KeyRange | undefined {
+  #rangeToSkip(key: Uint8Array, parts: readonly KeyPart[]): KeyRange | undefined {
     const { keysEach, prefix } = this.#limits;
     if (parts.length <= prefix.length || keysEach === Infinity) return undefined;
     const range = arrayPrefixRange(parts.slice(0, prefix.length + 1));
     if (this.#first === undefined || !equalBytes(this.#first.range.start, range.start))
       this.#first = { range, keys: 0 };
     if (++this.#first.keys < keysEach) return undefined;
-    this.isComplete = false;
+    this.next ??= key;
     return range;
   }
 }
@@ -83,8 +97,9 @@ class KeyWalk {
 /** Scans all array keys, skipping the jobs. */
 export async function findQueues(txn: Transaction, limits: QueueSearch): Promise<FoundQueues> {
   const search = new KeyWalk(txn, limits);
-  await search.run(limits.prefix.length > 0 ? arrayPrefixRange(limits.prefix) : ARRAY_KEYS);
-  return { names: [...search.names.values()], isComplete: search.isComplete };
+  const { end, start } = limits.prefix.length > 0 ? arrayPrefixRange(limits.prefix) : ARRAY_KEYS;
+  await search.run({ start: limits.from ?? start, end });
+  return { names: [...search.names.values()], isComplete: search.next === undefined, next: search.next };
 }
 
 /**

@@ -24,7 +24,7 @@ import type {
   Settings,
   ToleranceJson,
 } from "./web/types.js";
-import { jobsOf, locksOf, QUEUES_MAX, queueMetricsOf, queuesOf, usageOf } from "./work.js";
+import { jobsOf, locksOf, QUEUES_MAX, queueCountsOf, queueMetricsOf, queuesOf, usageOf } from "./work.js";
 
 export interface ApiDeps {
   readonly view: PdView;
@@ -136,10 +136,15 @@ function queueName(text: string | null): KeyPart[] {
   return typedArray(text) ?? [text];
 }
 
-/** Answers GET /metrics/queues. It is apart from /metrics, because it reads keys and shows the names of queues. */
-export function queueMetrics(deps: ApiDeps, query: URLSearchParams): Promise<string> {
+function queueNamesIn(query: URLSearchParams): KeyPart[][] {
   const names = query.getAll("queue").map(queueName);
   if (names.length > QUEUES_MAX) throw new BadRequest(`queue: expected at most ${QUEUES_MAX} names in one request`);
+  return names;
+}
+
+/** Answers GET /metrics/queues. It is apart from /metrics, because it reads keys and shows the names of queues. */
+export function queueMetrics(deps: ApiDeps, query: URLSearchParams): Promise<string> {
+  const names = queueNamesIn(query);
   return reading(deps, query, (client) => queueMetricsOf(client, names, placeIn(query).keyspace));
 }
 
@@ -210,7 +215,8 @@ export const API: Readonly<Record<string, Ask>> = {
       ...pageIn(query),
     }),
   changed,
-  queues: (deps, query) => reading(deps, query, queuesOf),
+  queues: (deps, query) => reading(deps, query, (client) => queuesOf(client, bytesIn(query, "from"))),
+  "queue-counts": (deps, query) => reading(deps, query, (client) => queueCountsOf(client, queueNamesIn(query))),
   jobs,
   usage(deps, query) {
     const prefix = bytesIn(query, "prefix");

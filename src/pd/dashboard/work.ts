@@ -1,5 +1,5 @@
 /** Reads queues, named locks and the usage by prefix for the dashboard, as any client does. */
-import type { KeyRange } from "../../base/index.js";
+import { type KeyRange, toHex } from "../../base/index.js";
 import {
   type Client,
   ClientError,
@@ -12,7 +12,7 @@ import { countJobKeys, findQueues, type LockUser, lockUsers, type TxnAdmin } fro
 import { encodeArrayKey, parseArrayKey, printKey, tsPhysical } from "../../format/codec/index.js";
 import { usageRows } from "./usage.js";
 import { ValueTexts } from "./values.js";
-import type { JobJson, JobsJson, LockJson, LocksJson, QueuesJson, UsageJson } from "./web/types.js";
+import type { JobJson, JobsJson, LockJson, LocksJson, QueueCountsJson, QueuesJson, UsageJson } from "./web/types.js";
 
 /** PD's event loop does this work, so each answer has these bounds. */
 export const QUEUES_MAX = 50;
@@ -40,20 +40,21 @@ async function inTransaction<T>(client: Client, read: (txn: Transaction) => Prom
   }
 }
 
-export async function queuesOf(client: Client): Promise<QueuesJson> {
-  const found = await inTransaction(client, (txn) => findQueues(txn, SEARCH));
-  const { isComplete = true, names = [] } = found ?? {};
-  const queues = [];
-  for (const name of names) {
-    const counts = await client.queue(name).counts({ limit: COUNTED_IN_LIST });
-    queues.push({ name: printKey(encodeArrayKey(name)), counts });
-  }
+/** Without `from`, the search skips the rest of large prefixes, so it finds most queues at once. With it, it skips none. */
+export async function queuesOf(client: Client, from: Uint8Array): Promise<QueuesJson> {
+  const search = from.length === 0 ? SEARCH : { ...SEARCH, keysEach: Infinity, from };
+  const { names = [], next } = (await inTransaction(client, (txn) => findQueues(txn, search))) ?? {};
   return {
-    queues,
-    isComplete,
-    countedMax: COUNTED_IN_LIST,
+    queues: names.map((name) => encodeArrayKey(name)).map((key) => ({ key: toHex(key), name: printKey(key) })),
+    next: next && toHex(next),
     hasKeyspaces: client.apiVersion === "V2",
   };
+}
+
+export async function queueCountsOf(client: Client, names: readonly KeyPart[][]): Promise<QueueCountsJson> {
+  const counts = [];
+  for (const name of names) counts.push(await client.queue(name).counts({ limit: COUNTED_IN_LIST }));
+  return { counts, countedMax: COUNTED_IN_LIST };
 }
 
 /** Returns the name of a queue as commands and queries take it. */

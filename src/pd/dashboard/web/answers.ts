@@ -14,8 +14,12 @@ export interface Answered<T> {
   readonly atMs: number;
 }
 
-export async function ask<T>(page: Page, name: string, query: Query): Promise<Answered<T>> {
-  return { to: JSON.stringify(query), answer: await page.get<T>(name, query), atMs: Date.now() };
+export async function answerTo<T>(query: Query, answer: Promise<T>): Promise<Answered<T>> {
+  return { to: JSON.stringify(query), answer: await answer, atMs: Date.now() };
+}
+
+export function ask<T>(page: Page, name: string, query: Query): Promise<Answered<T>> {
+  return answerTo(query, page.get<T>(name, query));
 }
 
 /** Returns `known` if it answers `query`. */

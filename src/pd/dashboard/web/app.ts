@@ -4,7 +4,7 @@ import { FocusKeeper } from "./focus.js";
 import { resetFields } from "./form.js";
 import { learnKeyNames, learnNames, storeName } from "./names.js";
 import { outageNotice, outageTitle, silenceNotice } from "./outage.js";
-import type { Page, Query, View } from "./page.js";
+import { type Page, type Query, queryText, type View } from "./page.js";
 import { badge, withAddresses } from "./parts.js";
 import { dateTime } from "./text.js";
 import { isTroubled, toleranceBadge, toleranceNotice, verdictFor } from "./tolerance.js";
@@ -38,10 +38,8 @@ function task(everyMs: number, run: () => Promise<void>): Task {
 
 /** Returns the JSON of an answer. Rejects with the server's reason, or why there is no answer. */
 async function ask<T>(name: string, query: Query, signal: AbortSignal): Promise<T> {
-  const given = Object.entries(query).filter(([, value]) => value !== undefined);
-  const parameters = new URLSearchParams(given.map(([key, value]) => [key, String(value)]));
   const late = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
-  const answer = await fetch(`api/${name}?${parameters}`, {
+  const answer = await fetch(`api/${name}?${queryText(query)}`, {
     signal: AbortSignal.any([signal, late]),
   });
   // Node refuses a long URL by itself, with no body.

@@ -2,7 +2,8 @@
 import type { Child } from "./dom.js";
 import type { LoadJson, OverviewJson } from "./types.js";
 
-export type Query = Readonly<Record<string, string | number | undefined>>;
+/** A list repeats its parameter. */
+export type Query = Readonly<Record<string, string | number | readonly string[] | undefined>>;
 
 export interface Page {
   /** What follows the view's name in the address: filters and choices, so that links keep them. */
@@ -35,9 +36,14 @@ export function queryWith({ query }: Page, changes: Query): Query {
   return { ...Object.fromEntries(query), ...changes };
 }
 
+/** Returns the text of a query, without the values that are undefined. */
+export function queryText(query: Query): string {
+  const pairs = Object.entries(query).flatMap(([name, value]) => [value ?? []].flat().map((each) => [name, `${each}`]));
+  return new URLSearchParams(pairs).toString();
+}
+
 /** Returns the address of a view. Empty values are left out. */
 export function hrefOf(view: string, query: Query = {}): string {
-  const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== "");
-  const text = new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString();
+  const text = queryText(Object.fromEntries(Object.entries(query).filter(([, value]) => value !== "")));
   return `#/${view}${text === "" ? "" : `?${text}`}`;
 }

@@ -361,16 +361,25 @@ export interface ValueJson extends MaybeValue {
 export type JobStateJson = "waiting" | "delayed" | "active" | "failed";
 
 /** Names, keys and errors of jobs and locks are texts, not hex. */
+export interface FoundQueue {
+  /** The name as an array key, in hex. Queues are listed in its order. */
+  readonly key: string;
+  readonly name: string;
+}
+
+/** One step of the search for queues. */
 export interface QueuesJson {
-  readonly queues: readonly {
-    readonly name: string;
-    readonly counts: Readonly<Record<JobStateJson, number>>;
-  }[];
+  readonly queues: readonly FoundQueue[];
+  /** The `from` of the next step; missing if the search has read all keys to the end. */
+  readonly next: string | undefined;
+  readonly hasKeyspaces: boolean;
+}
+
+export interface QueueCountsJson {
+  /** In the order of the question's names. */
+  readonly counts: readonly Readonly<Record<JobStateJson, number>>[];
   /** A count stops there. */
   readonly countedMax: number;
-  /** False if the search has passed over some keys. */
-  readonly isComplete: boolean;
-  readonly hasKeyspaces: boolean;
 }
 
 export interface JobJson extends ShownValue {

@@ -27,7 +27,7 @@ const HOSTILE = "<img src=x onerror=alert(1)>";
   await worker.close();
   await mails.schedule("<b>nightly</b>", { cron: "0 3 1 1 *" }, 1);
   for (const i of upTo(25)) await mails.add(`number ${i}.`);
-  // The search passes over these, and so misses the queue among them.
+  // The first step of the search passes over these, and the queue among them.
   await db.json.batchPut(upTo(1100).map((i) => ({ key: ["user", i], value: i })));
   await db.json.queue(["user", 2000]).add("hidden".repeat(2000));
   await db.lock(["<b>leader</b>"]);
@@ -57,7 +57,7 @@ const HOSTILE = "<img src=x onerror=alert(1)>";
     await click("Keys");
     await sees('"key":"<b>key</b>"', "<b>no route</b>");
     await click("Queues");
-    await sees(HOSTILE, "The search has skipped some keys");
+    await sees(HOSTILE, '["user",2000]');
     await click(HOSTILE);
     await sees("Waiting 25", "number 19.", "<b>nightly</b>", "0 3 1 1 * in UTC");
     await click("Next");

@@ -1,13 +1,19 @@
 /** The queues of programs, and the jobs and schedules of one. It only reads. */
-import { type Answered, answered, ask, keyspaceChoice, keyspaceIn, keyspaceNames, withheld } from "../answers.js";
+import { type Answered, answered, answerTo, ask, keyspaceChoice, keyspaceIn, keyspaceNames, withheld } from "../answers.js";
 import { type Child, h } from "../dom.js";
 import { filterForm } from "../form.js";
 import { hrefOf, type Page, type Query, type View } from "../page.js";
 import { asking, bytes, type Column, choice, pager, table, textLines, withCommands } from "../parts.js";
+import { QueueSearch } from "../queue_search.js";
 import { dateTime, whole } from "../text.js";
-import type { JobJson, JobStateJson, JobsJson, QueuesJson, ScheduleJson, ShownValue } from "../types.js";
+import type { JobJson, JobStateJson, JobsJson, QueueCountsJson, ScheduleJson, ShownValue } from "../types.js";
 
-type QueueJson = QueuesJson["queues"][number];
+/** One page of the list of queues. */
+interface Listed extends QueueCountsJson {
+  readonly names: readonly string[];
+  readonly total: number;
+  readonly state: QueueSearch["state"];
+}
 
 const STATES: Readonly<Record<JobStateJson, string>> = {
   waiting: "Waiting",
@@ -18,14 +24,26 @@ const STATES: Readonly<Record<JobStateJson, string>> = {
 const STATE_NAMES = Object.keys(STATES) as JobStateJson[];
 const VALUE_BYTES = 2000;
 const FIELDS = [{ name: "queue", label: "Queue", placeholder: 'mails or ["mails","eu"]' }];
+/** As many as the server counts for one answer. */
+const PAGE_QUEUES = 50;
+const SEARCH_NOTES = {
+  searching: "The search has not read all keys yet, so queues may be missing. It continues while this page is open.",
+  cut: "The search has stopped at its limit of queues. Name a queue that is missing, or use `rutile ctl queue`.",
+} as const;
 
-let found: Answered<QueuesJson> | undefined;
+let search = new QueueSearch(undefined);
+let found: Answered<Listed> | undefined;
 let chosen: Answered<JobsJson> | undefined;
 let keyspaces: readonly string[] = [];
 
 function jobsQuery(page: Page): Query {
   const { after, queue, state = "waiting" } = Object.fromEntries(page.query);
   return { ...keyspaceIn(page), queue, state, after };
+}
+
+/** `from` is the position of the first queue of the page. */
+function listQuery(page: Page): Query & { readonly from: number } {
+  return { ...keyspaceIn(page), from: Math.max(0, Math.trunc(Number(page.query.get("from"))) || 0) };
 }
 
 function hrefTo(page: Page, query: Query): string {
@@ -76,8 +94,19 @@ const SCHEDULE_COLUMNS: readonly Column<ScheduleJson>[] = [
   { title: "Value", cell: valueCell },
 ];
 
-function drawQueues(page: Page, { countedMax, isComplete, queues }: QueuesJson): Child {
-  const columns: Column<QueueJson>[] = [
+async function listQueues(page: Page): Promise<Listed> {
+  const { from, keyspace } = listQuery(page);
+  if (search.keyspace !== keyspace) search = new QueueSearch(keyspace);
+  await search.advance(page);
+  const { queues, state } = search;
+  const names = queues.slice(from, from + PAGE_QUEUES).map(({ name }) => name);
+  const counts = await page.get<QueueCountsJson>("queue-counts", { keyspace, queue: names });
+  return { ...counts, names, total: queues.length, state };
+}
+
+function drawQueues(page: Page, { countedMax, counts, names, state: searchState, total }: Listed): Child {
+  const rows = names.map((name, at) => ({ name, jobs: counts[at] }));
+  const columns: Column<(typeof rows)[number]>[] = [
     {
       title: "Queue",
       cell: ({ name }) => h("a", { class: "key", href: hrefTo(page, { queue: name }) }, text(name)),
@@ -85,22 +114,20 @@ function drawQueues(page: Page, { countedMax, isComplete, queues }: QueuesJson):
     ...STATE_NAMES.map((state) => ({
       title: STATES[state],
       isNumber: true,
-      cell: ({ counts, name }: QueueJson) =>
-        h("a", { href: hrefTo(page, { queue: name, state }) }, counted(counts[state], countedMax)),
+      cell: ({ jobs, name }: (typeof rows)[number]) =>
+        h("a", { href: hrefTo(page, { queue: name, state }) }, counted(jobs?.[state] ?? 0, countedMax)),
     })),
   ];
-  const none = isComplete ? "No queue has jobs or schedules." : "No queue was found.";
+  const { from } = listQuery(page);
+  const none = searchState === "complete" && total === 0 ? "No queue has jobs or schedules." : "No queue to show.";
   return [
     keyspaceChoice(page, "queues", keyspaces),
-    table("Queues", columns, queues, ({ name }) => name, none),
-    !isComplete &&
-      h(
-        "p",
-        { class: "muted small" },
-        "The search has skipped some keys. Name a queue that is missing, or run ",
-        h("code", {}, "rutile ctl queue"),
-        ".",
-      ),
+    table("Queues", columns, rows, ({ name }) => name, none),
+    pager(false, {
+      Previous: from > 0 && hrefTo(page, { from: Math.max(0, from - PAGE_QUEUES) }),
+      Next: from + PAGE_QUEUES < total && hrefTo(page, { from: from + PAGE_QUEUES }),
+    }),
+    searchState !== "complete" && h("p", { class: "muted small" }, withCommands(SEARCH_NOTES[searchState])),
     filterForm(page, FIELDS, "Show", (filters) => hrefTo(page, filters)),
   ];
 }
@@ -137,12 +164,12 @@ export const QUEUES: View = {
       chosen = await ask<JobsJson>(page, "jobs", jobsQuery(page));
       return;
     }
-    found = await ask<QueuesJson>(page, "queues", keyspaceIn(page));
-    keyspaces = await keyspaceNames(page, found.answer);
+    found = await answerTo(listQuery(page), listQueues(page));
+    keyspaces = await keyspaceNames(page, search);
   },
   draw(page) {
     const isOne = Boolean(page.query.get("queue"));
-    const [jobs, queues] = [answered(jobsQuery(page), chosen), answered(keyspaceIn(page), found)];
+    const [jobs, queues] = [answered(jobsQuery(page), chosen), answered(listQuery(page), found)];
     const shown = isOne ? jobs && drawJobs(page, jobs.answer) : queues && drawQueues(page, queues.answer);
     return withheld(page, "Queues") ?? shown ?? asking("the stores");
   },
