@@ -48,7 +48,7 @@ export { toWireTtl } from "./options/ttl.js";
 export type { ClientTime } from "./ports.js";
 export { type CarriedJob, carried, type PauseChange, pauseChange, requeuedKey, withTimers } from "./queue/carried.js";
 export { countJobKeys, findQueues } from "./queue/catalog.js";
-export { msOf, stampOf } from "./queue/layout.js";
+export { msOf, QueueLayout, stampOf } from "./queue/layout.js";
 export { withFreedKeys, withoutTakenKeys } from "./queue/restored_keys.js";
 export { choicesEndMs } from "./queue/worker/job_selector.js";
 export { unlessRawRefused } from "./raw/ranges.js";

@@ -1,6 +1,7 @@
 /** GET /dashboard/api/NAME: what the dashboard shows, as JSON. Its types are web/types.ts. */
 import { fromHex, rethrowAssertion } from "../../base/index.js";
 import type { Client } from "../../client/index.js";
+import type { TxnAdmin } from "../../client/internal.js";
 import type { KeyKind, KeyPart } from "../../format/codec/index.js";
 import { FLOW_KINDS, type Json, type PdView } from "../index.js";
 import { DIVIDED_ROWS, dividedHeat, HOT_MS, hottestOf, regionHeat } from "./heat.js";
@@ -131,6 +132,16 @@ function reading<T>(deps: ApiDeps, query: URLSearchParams, read: (client: Client
   return keyReader(deps).withClient(placeIn(query).keyspace, read);
 }
 
+function administering<T>(
+  deps: ApiDeps,
+  query: URLSearchParams,
+  read: (client: Client, admin: TxnAdmin) => Promise<T>,
+): Promise<T> {
+  return reading(deps, query, (client) =>
+    keyReader(deps).withAdmin(placeIn(query).keyspace, (admin) => read(client, admin)),
+  );
+}
+
 function queueName(text: string | null): KeyPart[] {
   if (!text) throw new BadRequest("queue: expected a name");
   return typedArray(text) ?? [text];
@@ -156,7 +167,7 @@ function jobs(deps: ApiDeps, query: URLSearchParams): Promise<JobsJson> {
     state,
     after: query.get("after") ?? undefined,
   };
-  return reading(deps, query, (client) => jobsOf(client, wanted));
+  return administering(deps, query, (client, admin) => jobsOf(client, admin, wanted));
 }
 
 async function load({ http, nowMs, view }: ApiDeps): Promise<LoadJson> {
@@ -221,9 +232,7 @@ export const API: Readonly<Record<string, Ask>> = {
   usage(deps, query) {
     const prefix = bytesIn(query, "prefix");
     const within = { start: bytesIn(query, "start"), end: bytesIn(query, "end") };
-    return reading(deps, query, (client) =>
-      keyReader(deps).withAdmin(placeIn(query).keyspace, (admin) => usageOf(client, admin, prefix, within)),
-    );
+    return administering(deps, query, (client, admin) => usageOf(client, admin, prefix, within));
   },
   locks: (deps, query) => reading(deps, query, locksOf),
   value: (deps, query) => keyReader(deps).value(placeIn(query), bytesIn(query, "key")),

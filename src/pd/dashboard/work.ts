@@ -8,8 +8,17 @@ import {
   type ListedJob,
   type Transaction,
 } from "../../client/index.js";
-import { countJobKeys, findQueues, type LockUser, lockUsers, type TxnAdmin } from "../../client/internal.js";
+import {
+  countJobKeys,
+  findQueues,
+  type LockUser,
+  lockUsers,
+  msOf,
+  QueueLayout,
+  type TxnAdmin,
+} from "../../client/internal.js";
 import { encodeArrayKey, parseArrayKey, printKey, tsPhysical } from "../../format/codec/index.js";
+import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import { usageRows } from "./usage.js";
 import { ValueTexts } from "./values.js";
 import type { JobJson, JobsJson, LockJson, LocksJson, QueueCountsJson, QueuesJson, UsageJson } from "./web/types.js";
@@ -40,7 +49,7 @@ async function inTransaction<T>(client: Client, read: (txn: Transaction) => Prom
   }
 }
 
-/** Without `from`, the search skips the rest of large prefixes, so it finds most queues at once. With it, it skips none. */
+/** Without `from`, the search skips the rest of large prefixes, and so finds most queues at once. */
 export async function queuesOf(client: Client, from: Uint8Array): Promise<QueuesJson> {
   const search = from.length === 0 ? SEARCH : { ...SEARCH, keysEach: Infinity, from };
   const { names = [], next } = (await inTransaction(client, (txn) => findQueues(txn, search))) ?? {};
@@ -107,7 +116,14 @@ function jobJson(
   return { ...facts, ...texts.whole(bytes) };
 }
 
-export async function jobsOf(client: Client, { after, name, state }: JobsQuery): Promise<JobsJson> {
+/** A job does not store when it has failed, but its key among the failed jobs is written at that time. */
+async function failedMsOf(admin: TxnAdmin, name: readonly KeyPart[], id: string): Promise<number | undefined> {
+  const { writes } = kvrpcpb.MvccInfo.create(await admin.mvcc(new QueueLayout(name).key("failed", id)));
+  const put = writes.map((write) => kvrpcpb.MvccWrite.create(write)).find(({ type }) => type === kvrpcpb.Op.Put);
+  return put && msOf(toBigInt(put.commitTs));
+}
+
+export async function jobsOf(client: Client, admin: TxnAdmin, { after, name, state }: JobsQuery): Promise<JobsJson> {
   const queue = client.queue(name);
   const [counts, jobs, all] = await Promise.all([
     queue.counts({ limit: COUNTED_ALONE }),
@@ -120,13 +136,11 @@ export async function jobsOf(client: Client, { after, name, state }: JobsQuery):
     ...ofSchedules.preview(bytes),
   }));
   const next = jobs.length > JOBS_MAX ? jobs[JOBS_MAX - 1]?.id : undefined;
-  return {
-    counts,
-    countedMax: COUNTED_ALONE,
-    jobs: jobs.slice(0, JOBS_MAX).map((job) => jobJson(job, ofJobs)),
-    next,
-    schedules,
-  };
+  const shown = jobs.slice(0, JOBS_MAX).map(async (job) => ({
+    ...jobJson(job, ofJobs),
+    failedMs: state === "failed" ? await failedMsOf(admin, name, job.id) : undefined,
+  }));
+  return { counts, countedMax: COUNTED_ALONE, jobs: await Promise.all(shown), next, schedules };
 }
 
 /** A stored lease outlasts its TTL by minutes, unless another caller takes the lock. */

@@ -386,6 +386,8 @@ export interface JobJson extends ShownValue {
   readonly id: string;
   readonly attempts: number;
   readonly dueMs: number | undefined;
+  /** Of a failed job: when it was stored as such. */
+  readonly failedMs?: number | undefined;
   readonly key: string | undefined;
   readonly priority: number | undefined;
   readonly schedule: string | undefined;

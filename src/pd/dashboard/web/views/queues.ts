@@ -1,12 +1,21 @@
-/** The queues of programs, and the jobs and schedules of one. It only reads. */
-import { type Answered, answered, answerTo, ask, keyspaceChoice, keyspaceIn, keyspaceNames, withheld } from "../answers.js";
+/** The queues of programs. It only reads. */
+import {
+  type Answered,
+  answered,
+  answerTo,
+  ask,
+  keyspaceChoice,
+  keyspaceIn,
+  keyspaceNames,
+  withheld,
+} from "../answers.js";
 import { type Child, h } from "../dom.js";
 import { filterForm } from "../form.js";
-import { hrefOf, type Page, type Query, type View } from "../page.js";
-import { asking, bytes, type Column, choice, pager, table, textLines, withCommands } from "../parts.js";
+import type { Page, Query, View } from "../page.js";
+import { asking, type Column, pager, table, textLines, withCommands } from "../parts.js";
 import { QueueSearch } from "../queue_search.js";
-import { dateTime, whole } from "../text.js";
-import type { JobJson, JobStateJson, JobsJson, QueueCountsJson, ScheduleJson, ShownValue } from "../types.js";
+import type { JobsJson, QueueCountsJson } from "../types.js";
+import { counted, drawJobs, hrefTo, jobsQuery, STATE_NAMES, STATES } from "./jobs.js";
 
 /** One page of the list of queues. */
 interface Listed extends QueueCountsJson {
@@ -15,14 +24,6 @@ interface Listed extends QueueCountsJson {
   readonly state: QueueSearch["state"];
 }
 
-const STATES: Readonly<Record<JobStateJson, string>> = {
-  waiting: "Waiting",
-  delayed: "Delayed",
-  active: "Active",
-  failed: "Failed",
-};
-const STATE_NAMES = Object.keys(STATES) as JobStateJson[];
-const VALUE_BYTES = 2000;
 const FIELDS = [{ name: "queue", label: "Queue", placeholder: 'mails or ["mails","eu"]' }];
 /** As many as the server counts for one answer. */
 const PAGE_QUEUES = 50;
@@ -36,63 +37,10 @@ let found: Answered<Listed> | undefined;
 let chosen: Answered<JobsJson> | undefined;
 let keyspaces: readonly string[] = [];
 
-function jobsQuery(page: Page): Query {
-  const { after, queue, state = "waiting" } = Object.fromEntries(page.query);
-  return { ...keyspaceIn(page), queue, state, after };
-}
-
 /** `from` is the position of the first queue of the page. */
 function listQuery(page: Page): Query & { readonly from: number } {
   return { ...keyspaceIn(page), from: Math.max(0, Math.trunc(Number(page.query.get("from"))) || 0) };
 }
-
-function hrefTo(page: Page, query: Query): string {
-  return hrefOf("queues", { ...keyspaceIn(page), ...query });
-}
-
-const counted = (count: number, most: number): string => `${whole(count)}${count >= most ? "+" : ""}`;
-const text = (given: string | undefined): Child => (given === undefined ? "–" : textLines(given.split("\n")));
-const time = (ms: number | undefined): Child =>
-  ms === undefined ? "–" : h("span", { class: "unbroken" }, dateTime(ms));
-
-function valueCell({ decoded, value, valueBytes }: ShownValue): Child {
-  return h(
-    "div",
-    { class: "value narrow" },
-    decoded === undefined ? bytes(value, VALUE_BYTES, valueBytes) : text(decoded),
-  );
-}
-
-function errorCell({ error, stack }: JobJson): Child {
-  return [
-    h("div", { class: "narrow" }, text(error)),
-    stack !== undefined &&
-      h("details", {}, h("summary", {}, "Stack"), h("div", { class: "value narrow" }, text(stack))),
-  ];
-}
-
-const JOB_COLUMNS: readonly Column<JobJson>[] = [
-  {
-    title: "Job",
-    cell: ({ id, key, priority, schedule }) => [
-      h("code", { class: "unbroken" }, id),
-      key !== undefined && h("small", { class: "label" }, "key ", text(key)),
-      priority !== undefined && h("small", { class: "label" }, `priority ${priority}`),
-      schedule !== undefined && h("small", { class: "label" }, "schedule ", text(schedule)),
-    ],
-  },
-  { title: "Value", cell: valueCell },
-  { title: "Due", cell: ({ dueMs }) => time(dueMs) },
-  { title: "Attempts", isNumber: true, cell: ({ attempts }) => whole(attempts) },
-  { title: "Last error", cell: errorCell },
-];
-
-const SCHEDULE_COLUMNS: readonly Column<ScheduleJson>[] = [
-  { title: "Schedule", cell: ({ name }) => text(name) },
-  { title: "Times", cell: ({ cron, timeZone }) => text(`${cron} in ${timeZone}`) },
-  { title: "Next", cell: ({ nextMs }) => time(nextMs) },
-  { title: "Value", cell: valueCell },
-];
 
 async function listQueues(page: Page): Promise<Listed> {
   const { from, keyspace } = listQuery(page);
@@ -109,7 +57,7 @@ function drawQueues(page: Page, { countedMax, counts, names, state: searchState,
   const columns: Column<(typeof rows)[number]>[] = [
     {
       title: "Queue",
-      cell: ({ name }) => h("a", { class: "key", href: hrefTo(page, { queue: name }) }, text(name)),
+      cell: ({ name }) => h("a", { class: "key", href: hrefTo(page, { queue: name }) }, textLines([name])),
     },
     ...STATE_NAMES.map((state) => ({
       title: STATES[state],
@@ -129,29 +77,6 @@ function drawQueues(page: Page, { countedMax, counts, names, state: searchState,
     }),
     searchState !== "complete" && h("p", { class: "muted small" }, withCommands(SEARCH_NOTES[searchState])),
     filterForm(page, FIELDS, "Show", (filters) => hrefTo(page, filters)),
-  ];
-}
-
-function drawJobs(page: Page, { countedMax, counts, jobs, next, schedules }: JobsJson): Child {
-  const { after, queue, state } = jobsQuery(page);
-  const states = STATE_NAMES.map((each) => ({
-    text: `${STATES[each]} ${counted(counts[each], countedMax)}`,
-    href: hrefTo(page, { queue, state: each }),
-    isChosen: each === state,
-  }));
-  return [
-    h("h2", {}, text(`${queue}`), " ", h("small", {}, h("a", { href: hrefTo(page, {}) }, "All queues"))),
-    h("div", { class: "controls" }, choice("State", states)),
-    table("Jobs", JOB_COLUMNS, jobs, ({ id }) => id, "No job is in this state."),
-    pager(false, {
-      First: after !== undefined && hrefTo(page, { queue, state }),
-      Next: next !== undefined && hrefTo(page, { queue, state, after: next }),
-    }),
-    h("p", { class: "muted small" }, withCommands("`rutile ctl queue` retries and discards jobs.")),
-    schedules.length > 0 && [
-      h("h2", {}, "Schedules"),
-      table("Schedules", SCHEDULE_COLUMNS, schedules, ({ name }) => name),
-    ],
   ];
 }
 
