@@ -1,5 +1,6 @@
 /** Asks stores over HTTP on behalf of the dashboard, which browsers let talk to its own server only. */
 import { errorMessage, MIB, rethrowAssertion } from "../../base/index.js";
+import { GROUP_LABEL, groupOf } from "../../format/region/index.js";
 import { askHttp, type ClientTls } from "../../rpc/tls/index.js";
 import type { PdView, StoreView } from "../index.js";
 import type { Liveness } from "./availability.js";
@@ -8,11 +9,18 @@ import type { FromStores, StoreJson } from "./web/types.js";
 const ANSWER_TIMEOUT_MS = 5000;
 const ANSWER_BYTES_MAX = 8 * MIB;
 
+/** The label that joins the stores of a host is not one that people have chosen, so it is not shown. */
+function placeOf({ id, labels: all }: StoreView): Pick<StoreJson, "group" | "labels"> {
+  const { [GROUP_LABEL]: _, ...labels } = all;
+  return { labels, group: groupOf({ id, labels: Object.entries(all).map(([key, value]) => ({ key, value })) }) };
+}
+
 /** Returns which stores run now. */
 export async function survey(view: PdView): Promise<{ stores: StoreJson[]; liveness: Liveness }> {
   const surveyed = await view.survey();
   const stores = surveyed.map(({ disk, health, isLost, store }) => ({
     ...store,
+    ...placeOf(store),
     health,
     isLost,
     ...(disk && { disk }),

@@ -17,7 +17,8 @@ export function outageTitle(unavailable: UnavailableJson): string {
 
 /** Returns how to start stores that have ended. Only those of `rutile up` have names. */
 export function howToStart(stores: readonly StoreJson[]): Child {
-  const [them, host] = stores.length === 1 ? ["it", "its host"] : ["them", "each host"];
+  const them = stores.length === 1 ? "it" : "them";
+  const host = new Set(stores.map(({ group }) => group)).size === 1 ? "the host" : "each host";
   return withCommands(
     stores.some(({ name }) => name !== undefined)
       ? `To start ${them}, stop \`rutile up\` and run it again with the same \`--data-dir\`.`

@@ -41,6 +41,11 @@ export function duration(ms: number): string {
   return minutes < 48 * 60 ? inTwoUnits(minutes, 60, "h", "min") : inTwoUnits(Math.round(minutes / 60), 24, "d", "h");
 }
 
+/** As `duration`, in whole seconds. A time is negative if it began by a clock that is ahead. */
+export function age(ms: number): string {
+  return duration(Math.max(0, Math.floor(ms / 1000) * 1000));
+}
+
 /**
  * Returns the least of 1, 2 and 5 times a power of ten that is not below `value`; bytes are counted in
  * powers of 1,024 before.
@@ -122,7 +127,9 @@ function escapeOf(char: string): string {
 function charsOf(bytes: Uint8Array): Piece[] {
   try {
     return Array.from(UTF8.decode(bytes).matchAll(CHARACTER), ([char, emoji]) =>
-      emoji === undefined && HIDDEN.test(char) ? { text: escapeOf(char), isEscape: true } : { text: char, isEscape: false },
+      emoji === undefined && HIDDEN.test(char)
+        ? { text: escapeOf(char), isEscape: true }
+        : { text: char, isEscape: false },
     );
   } catch {
     return Array.from(bytes, (byte) =>

@@ -24,6 +24,8 @@ export interface StoreJson {
   readonly name?: string;
   readonly address: string;
   readonly statusAddress: string;
+  /** The same for all stores that one `rutile start` runs. */
+  readonly group: number;
   /** As PD names it: "Up", "Disconnected", … */
   readonly state: string;
   readonly health: Health;

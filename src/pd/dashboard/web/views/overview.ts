@@ -4,14 +4,13 @@ import { h } from "../dom.js";
 import { runnable, storeName } from "../names.js";
 import { howToStart } from "../outage.js";
 import { hrefOf, type Page, type View } from "../page.js";
-import { asking, badge, type Column, type Tone, table, tile, usage, withAddresses, withoutScheme } from "../parts.js";
+import { asking, tile, withAddresses, withoutScheme } from "../parts.js";
 import { ratesOf } from "../rates.js";
-import { count, dateTime, duration, short, size, timeOfTs, whole } from "../text.js";
-import type { KeysJson, OverviewJson, StoreJson } from "../types.js";
+import { age, count, dateTime, duration, short, size, timeOfTs, whole } from "../text.js";
+import type { KeysJson, OverviewJson } from "../types.js";
 import { welcome } from "../welcome.js";
+import { storeTable } from "./stores.js";
 
-/** PD hears from a store every 10 s. */
-const LATE_HEARTBEAT_MS = 25_000;
 const YEAR_MS = 365 * 86_400_000;
 const FIRST_KEY_POLL_MS = 5000;
 
@@ -28,60 +27,6 @@ export const PROBLEMS: Readonly<Record<string, string>> = {
   "pending-peer": "a replica that lags behind",
   "offline-peer": "a replica on a store that leaves",
 };
-
-/** Returns milliseconds since a moment by a clock that may be ahead. */
-function age({ atMs }: OverviewJson, ms: number): number {
-  return Math.max(0, Math.floor((atMs - ms) / 1000) * 1000);
-}
-
-/** Returns how a store is, as it says itself and as PD sees it. */
-function storeState({ disk, health, isBusy, state }: StoreJson): [tone: Tone, text: string] {
-  if (health === "silent") return ["bad", "Does not answer"];
-  if (disk === "stalled" || disk === "full") return ["bad", `Disk ${disk}`];
-  if (state !== "Up") return [state === "Down" ? "bad" : "warn", state];
-  if (disk === "nearly full") return ["warn", "Disk nearly full"];
-  if (disk === "slow") return ["warn", "Slow disk"];
-  return isBusy ? ["warn", "Busy"] : ["good", "Up"];
-}
-
-const storeColumns = (overview: OverviewJson): readonly Column<StoreJson>[] => [
-  {
-    title: "Store",
-    cell: ({ id }) => h("a", { class: "whole", href: hrefOf("regions", { store: id }) }, storeName(id)),
-  },
-  {
-    title: "State",
-    cell: (store) => [
-      badge(...storeState(store)),
-      !store.isLost && h("small", { class: "label" }, `began ${duration(age(overview, store.startedMs))} ago`),
-    ],
-  },
-  {
-    title: "Address",
-    cell: ({ address, labels }) => [
-      withAddresses(address),
-      Object.entries(labels).map(([key, value]) => h("small", { class: "label" }, `${key}=${value}`)),
-    ],
-  },
-  { title: "Regions", isNumber: true, cell: ({ regions }) => whole(regions) },
-  {
-    title: "Leaders",
-    isNumber: true,
-    cell: ({ isLost, leaders }) => (isLost ? "–" : whole(leaders)),
-  },
-  { title: "Disk", cell: ({ available, capacity }) => usage(capacity - available, capacity) },
-  { title: "Data", isNumber: true, cell: ({ used }) => size(used) },
-  {
-    title: "Heartbeat",
-    isNumber: true,
-    cell: ({ silenceMs }) =>
-      h(
-        "span",
-        { class: silenceMs > LATE_HEARTBEAT_MS ? "late" : undefined },
-        silenceMs < 1000 ? "just now" : `${duration(Math.floor(silenceMs / 1000) * 1000)} ago`,
-      ),
-  },
-];
 
 function problemsOf({ regions, stores }: OverviewJson): Child {
   const silent = stores
@@ -156,7 +101,7 @@ function figures(page: Page, overview: OverviewJson): Child {
       latency === undefined ? "–" : duration(latency * 1000),
       latency === undefined ? noLatency : "p99 of all commands",
     ),
-    tile("PD", `up ${duration(age(overview, pd.startedMs))}`, withAddresses(pd.urls.map(withoutScheme).join(", "))),
+    tile("PD", `up ${age(overview.atMs - pd.startedMs)}`, withAddresses(pd.urls.map(withoutScheme).join(", "))),
   );
 }
 
@@ -190,7 +135,7 @@ export const OVERVIEW: View = {
       first?.pairs.length === 0 && welcome(overview, first),
       figures(page, overview),
       h("h2", {}, "Stores"),
-      table("Stores", storeColumns(overview), overview.stores, ({ id }) => id, "No store has joined yet."),
+      storeTable(overview),
       h("p", { class: "muted small" }, notes(overview)),
     ];
   },
