@@ -143,11 +143,11 @@ export class App implements Page {
     const parts = [
       h("div", {}, silence !== undefined && silenceNotice(silence)),
       h("div", {}, current && unavailable && outageNotice(unavailable, current.stores)),
-      h("div", {}, verdict && isTroubled(verdict) && toleranceNotice(verdict)),
+      h("div", {}, current && verdict && isTroubled(verdict) && toleranceNotice(current, verdict)),
       h("h1", {}, view.title),
       h("div", {}, silence === undefined && this.problem(), failed && oldNotice(failed)),
       h("div", { class: failed && "old" }, view.draw(this)),
-      h("div", {}, verdict && !isTroubled(verdict) && this.name === "overview" && toleranceNotice(verdict)),
+      h("div", {}, current && verdict && !isTroubled(verdict) && this.name === "overview" && toleranceNotice(current, verdict)),
     ];
     this.focus.during(() => update(this.content, parts));
     view.paint?.(this.content, this);

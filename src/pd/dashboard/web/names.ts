@@ -2,13 +2,13 @@
  * What the dashboard calls stores, keys and the program. Most answers name a store by its id only; the overview has
  * the names.
  */
-import type { KeyNames, OverviewJson } from "./types.js";
+import type { KeyNames, OverviewJson, StoreJson } from "./types.js";
 
-let names: ReadonlyMap<number, string | undefined> = new Map();
+let known: ReadonlyMap<number, StoreJson> = new Map();
 let program = "rutile";
 
 export function learnNames({ command, stores }: OverviewJson): void {
-  names = new Map(stores.map(({ id, name }) => [id, name]));
+  known = new Map(stores.map((store) => [store.id, store]));
   program = command;
 }
 
@@ -17,9 +17,15 @@ export function runnable(command: string): string {
   return command.replace(/^rutile(?= )/, program);
 }
 
+/** Returns whether a store is lost, and has not left the cluster. A notice above every view names such a store. */
+export function isMissed(id: number): boolean {
+  const store = known.get(id);
+  return store?.isLost === true && store.state !== "Tombstone";
+}
+
 /** "store-2 (id 4)" for a store that `rutile up` has named, else "Store 4". `rutile ctl` takes the id. */
 export function storeName(id: number): string {
-  const name = names.get(id);
+  const name = known.get(id)?.name;
   return name === undefined ? `Store ${id}` : `${name} (id ${id})`;
 }
 
@@ -28,7 +34,7 @@ const STORE_IDS = /\bstore ((?:\d+|\[[\d, ]+\])(?: to (?:\d+|\[[\d, ]+\]))?)/g;
 
 /** Returns a text of PD, which knows stores by id, with their names. */
 export function withStoreNames(text: string): string {
-  if (![...names.values()].some(Boolean)) return text;
+  if (![...known.values()].some(({ name }) => name !== undefined)) return text;
   return text.replace(STORE_IDS, (_, ids: string) => ids.replace(/\d+/g, (id) => storeName(Number(id))));
 }
 

@@ -6,6 +6,9 @@ import { boundary, withAddresses, withCommands } from "./parts.js";
 import { count, whole } from "./text.js";
 import type { StoreJson, UnavailableJson } from "./types.js";
 
+/** The stores of `rutile up` are on PD's machine, and have no hosts to lose. */
+const IF_GONE = " Only if the data is permanently lost, use `rutile ctl host recover`.";
+
 function isEverything({ ranges: [first] }: UnavailableJson): boolean {
   return first?.start === "" && first.end === "";
 }
@@ -15,15 +18,18 @@ export function outageTitle(unavailable: UnavailableJson): string {
   return isEverything(unavailable) ? "Keys cannot be read" : "Some keys cannot be read";
 }
 
-/** Returns how to start stores that have ended. Only those of `rutile up` have names. */
-export function howToStart(stores: readonly StoreJson[]): Child {
+/** Only the stores of `rutile up` have names. */
+export function areOfUp(stores: readonly StoreJson[]): boolean {
+  return stores.some(({ name }) => name !== undefined);
+}
+
+/** Returns how to start stores that have ended. Commands stand between backticks. */
+export function howToStart(stores: readonly StoreJson[]): string {
   const them = stores.length === 1 ? "it" : "them";
   const host = new Set(stores.map(({ group }) => group)).size === 1 ? "the host" : "each host";
-  return withCommands(
-    stores.some(({ name }) => name !== undefined)
-      ? `To start ${them}, stop \`rutile up\` and run it again with the same \`--data-dir\`.`
-      : `To start ${them}, use \`rutile start\` or \`rutile store\` on ${host} as before, with the same data.`,
-  );
+  return areOfUp(stores)
+    ? `To start ${them}, stop \`rutile up\` and run it again with the same \`--data-dir\`.`
+    : `To start ${them}, use \`rutile start\` or \`rutile store\` on ${host} as before, with the same data.`;
 }
 
 /** `reason` is what the browser, or `rutile ctl dashboard`, has got in place of an answer. */
@@ -44,6 +50,7 @@ function reasons({ regions, stores, withoutMajority }: UnavailableJson, all: rea
     h("a", { href: hrefOf("regions", { problem }) }, count(number, "Region")),
     number === 1 ? " has" : " have",
   ];
+  const lost = all.filter(({ id }) => stores.includes(id));
   const electing = regions - withoutMajority;
   return [
     withoutMajority > 0 &&
@@ -54,7 +61,7 @@ function reasons({ regions, stores, withoutMajority }: UnavailableJson, all: rea
         " no majority of replicas without ",
         stores.map((id, at) => [at > 0 && ", ", h("span", { class: "whole" }, storeName(id))]),
         ". ",
-        howToStart(all.filter(({ id }) => stores.includes(id))),
+        withCommands(howToStart(lost) + (areOfUp(lost) ? "" : IF_GONE)),
       ),
     electing > 0 &&
       h(

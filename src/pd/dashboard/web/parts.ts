@@ -1,6 +1,6 @@
 /** The pieces that several views are made of. */
 import { type Child, h, s } from "./dom.js";
-import { keyName, runnable, storeName } from "./names.js";
+import { isMissed, keyName, runnable, storeName } from "./names.js";
 import { cutHex, pieces, size, textToHex } from "./text.js";
 
 /** Keys and values are cut after this many bytes, unless they are shown alone. */
@@ -183,9 +183,9 @@ export function pager(summary: Child, hrefs: Partial<Record<"First" | "Previous"
   return h("nav", { class: "pager", "aria-label": "Pages" }, summary !== false && h("span", {}, summary), links);
 }
 
-/** Returns what stores could not say, one line each. */
+/** Returns what stores could not say, one line each, unless they are known to be lost. */
 export function storeProblems(stores: readonly { readonly id: number; readonly problem?: string }[]): Child {
   return stores
-    .filter(({ problem }) => problem !== undefined)
+    .filter(({ id, problem }) => problem !== undefined && !isMissed(id))
     .map(({ id, problem }) => h("p", { class: "notice warn" }, withAddresses(`${storeName(id)}: ${problem}`)));
 }

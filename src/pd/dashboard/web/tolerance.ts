@@ -1,8 +1,12 @@
 /** Says whether any one host may fail now, and if not, why and what to do. */
 import { type Child, h } from "./dom.js";
-import { withStoreNames } from "./names.js";
+import { isMissed, withStoreNames } from "./names.js";
+import { areOfUp, howToStart } from "./outage.js";
 import { badge, PORTLESS, withAddresses, withCommands } from "./parts.js";
 import type { OverviewJson, ToleranceJson } from "./types.js";
+
+/** The kinds of findings that follow from dead stores, or whose advice cannot be followed without a majority. */
+const TOLD_BY_OUTAGE = ["majority", "down", "behind", "layout"];
 
 /** Having few hosts is a choice, and no reason for alarm. */
 export function isTroubled({ findings }: ToleranceJson): boolean {
@@ -27,9 +31,24 @@ export function toleranceBadge(verdict: ToleranceJson): Child {
   return badge(verdict.may_fail ? "good" : ifNot, titleOf(verdict));
 }
 
-export function toleranceNotice(verdict: ToleranceJson): Child {
-  if (verdict.findings.length === 0) return undefined;
-  const items = verdict.findings.map(({ advice, text }) =>
+/** Returns the findings to show. Dead stores get one notice, with one advice. */
+function findingsToTell({ regions, stores }: OverviewJson, { findings }: ToleranceJson): ToleranceJson["findings"] {
+  // The verdict may be the first to know.
+  const lacksMajority =
+    Boolean(regions.unavailable?.withoutMajority) || findings.some(({ kind }) => kind === "majority");
+  if (lacksMajority) return findings.filter(({ kind }) => !TOLD_BY_OUTAGE.includes(kind));
+  const lost = stores.filter(({ id }) => isMissed(id));
+  if (!areOfUp(lost)) return findings;
+  // PD's advice is for hosts.
+  return findings
+    .filter(({ kind }) => kind !== "layout")
+    .map((finding) => (finding.kind === "down" ? { ...finding, advice: howToStart(lost) } : finding));
+}
+
+export function toleranceNotice(overview: OverviewJson, verdict: ToleranceJson): Child {
+  const findings = findingsToTell(overview, verdict);
+  if (findings.length === 0) return undefined;
+  const items = findings.map(({ advice, text }) =>
     h("li", {}, withAddresses(withStoreNames(text)), " ", withCommands(advice)),
   );
   return h(

@@ -175,9 +175,24 @@ inBrowser("the hottest key is named with its keyspace", "heat?of=readKeys", asyn
   assert.is((await cellsOf(page, "Key"))[0], "txn/0 hot");
 });
 
+inBrowser("one dead store has one notice too", "overview", async (page) => {
+  const { id, name, pid } = info.stores[2] as UpInfo["stores"][number];
+  process.kill(pid, "SIGKILL");
+  await eventually("the loss", async () => {
+    const { regions, stores } = await api<OverviewJson>("overview");
+    return stores.some(({ isLost }) => isLost) && regions.unavailable === undefined;
+  });
+  await page.reload();
+  await page.locator("#tolerance", { hasText: `${name} (id ${id}) does not answer` }).waitFor();
+  const notices = await page.locator(".notice").allInnerTexts();
+  assert.is(notices.length, 1, notices.join("\n"));
+  assert.match(`${notices}`, /does not answer\. To start it, stop .* up and run it again with the same --data-dir\.$/);
+});
+
 test("without a majority, the page and ctl say which keys cannot be read", async () => {
   const victims = info.stores.slice(1);
-  for (const { pid } of victims) process.kill(pid, "SIGKILL");
+  // With a browser, the case above has killed the last one.
+  for (const { pid } of tab ? victims.slice(0, 1) : victims) process.kill(pid, "SIGKILL");
   const ids = victims.map(({ id }) => id);
   const { count, leaderless, unavailable } = await eventually("the outage", async () => {
     const { regions } = await api<OverviewJson>("overview");
@@ -192,15 +207,18 @@ test("without a majority, the page and ctl say which keys cannot be read", async
   assert.not.match(stdout, /"leader_store": ?\d/);
 });
 
-inBrowser("the notices have one name for a store, and say how to start it", "overview", async (page) => {
-  // PD's verdict may follow its overview a little later.
-  await page.clock.resume();
-  await page.locator("#outage", { hasText: "stop rutile up and run it again with the same --data-dir" }).waitFor();
-  for (const { id, name } of info.stores.slice(1))
-    for (const notice of ["#outage", "#tolerance"])
-      await page.locator(notice, { hasText: `${name} (id ${id})` }).waitFor();
-  await shows(page, "do not answer. Start them again");
+inBrowser("one notice names the dead stores, and says how to start them", "overview", async (page) => {
+  await page.locator("#state", { hasText: "Not safe against the loss of a host" }).waitFor();
+  const names = info.stores.slice(1).map(({ id, name }) => `${name} (id ${id})`);
+  const advice = "To start them, stop npm run rutile -- up and run it again with the same --data-dir.";
+  const [notice = "", ...others] = await page.locator(".notice").allInnerTexts();
+  assert.equal(others, []);
+  assert.ok(notice.endsWith(`without ${names.join(", ")}. ${advice}`), notice);
   assert.not.match(await page.locator("body").innerText(), /store \d|led \d/i);
+  await page.clock.resume();
+  await follow(page, "Slow commands");
+  await shows(page, "slow-log-threshold");
+  assert.is(await page.locator(".notice").count(), 1);
 });
 
 inBrowser("when the cluster stops, the figures stand still and are marked as old", "overview", async (page) => {

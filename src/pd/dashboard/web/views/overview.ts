@@ -1,8 +1,7 @@
 /** The cluster at a glance: what is wrong, the main figures, and each store. */
 import type { Child } from "../dom.js";
 import { h } from "../dom.js";
-import { runnable, storeName } from "../names.js";
-import { howToStart } from "../outage.js";
+import { isMissed, runnable, storeName } from "../names.js";
 import { hrefOf, type Page, type View } from "../page.js";
 import { asking, tile, withAddresses, withoutScheme } from "../parts.js";
 import { ratesOf } from "../rates.js";
@@ -13,6 +12,8 @@ import { storeTable } from "./stores.js";
 
 const YEAR_MS = 365 * 86_400_000;
 const FIRST_KEY_POLL_MS = 5000;
+/** The problems that a lost store gives each of its Regions. */
+const OF_LOST_STORES = ["down-peer", "pending-peer"];
 
 /** The first key of the cluster, or none; undefined where that is not known. */
 let first: KeysJson | undefined;
@@ -28,18 +29,16 @@ export const PROBLEMS: Readonly<Record<string, string>> = {
   "offline-peer": "a replica on a store that leaves",
 };
 
+/** A notice above the view names the stores that are lost, so neither they nor their replicas get another one. */
 function problemsOf({ regions, stores }: OverviewJson): Child {
   const silent = stores
-    .filter(({ health }) => health === "silent")
-    .map((store) => {
-      const { address, id, isLost } = store;
-      const role = `It has replicas of ${count(store.regions, "Region")}.`;
-      const text = `${storeName(id)} at ${address} does not answer. ${role} `;
-      // The notice of an outage has said how.
-      const isExplained = regions.unavailable?.stores.includes(id) === true;
-      return h("p", { class: "notice bad" }, withAddresses(text), isLost && !isExplained && howToStart([store]));
-    });
-  const wrong = Object.entries(regions.problems).map(([name, number]) =>
+    .filter(({ health, isLost }) => health === "silent" && !isLost)
+    .map(({ id, statusAddress }) =>
+      h("p", { class: "notice bad" }, withAddresses(`${storeName(id)} does not answer at ${statusAddress}.`)),
+    );
+  const hasLoss = stores.some(({ id }) => isMissed(id));
+  const problems = Object.entries(regions.problems).filter(([name]) => !(hasLoss && OF_LOST_STORES.includes(name)));
+  const wrong = problems.map(([name, number]) =>
     h(
       "p",
       { class: "notice warn" },

@@ -47,6 +47,7 @@ export const SETTINGS: View = {
     const shown = flat(chosen === "pd" ? config.pd : (store?.value ?? {}));
     const part = typed.toLowerCase();
     const fitting = shown.filter((setting) => setting.join(" ").toLowerCase().includes(part));
+    const none = store?.problem === undefined ? "No setting contains this." : "The store has not sent its settings.";
     const oninput = (event: Event): void => {
       page.query.set("find", (event.currentTarget as HTMLInputElement).value);
       page.draw();
@@ -61,7 +62,7 @@ export const SETTINGS: View = {
         h("label", {}, "Containing", h("input", { type: "search", value: typed, oninput, placeholder: "gc, log …" })),
       ),
       store !== undefined && storeProblems([store]),
-      table("Settings", COLUMNS, fitting, ([name]) => name, "No setting contains this."),
+      table("Settings", COLUMNS, fitting, ([name]) => name, none),
     ];
   },
 };
