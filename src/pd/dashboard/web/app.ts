@@ -14,6 +14,8 @@ import type { ErrorJson, KeyNames, LoadJson, OverviewJson, ToleranceJson } from 
 const TICK_MS = 250;
 /** A dead store shows within 5 s: this, and the time in which it must answer the server. */
 const OVERVIEW_MS = 2000;
+/** PD waits 2 s for a frozen store. If the overview takes longer than this, the figures are marked as old. */
+const LATE_MS = 3000;
 const LOAD_MS = 2000;
 /** Five minutes. */
 const LOADS_MAX = 150;
@@ -24,7 +26,8 @@ const RETRY_MS = 2000;
 interface Task {
   everyMs: number;
   dueMs: number;
-  isRunning: boolean;
+  /** When the request in flight began. */
+  askedMs: number | undefined;
   /** Why the last answer did not come. */
   failure: string | undefined;
   /** The time of day of the last answer. */
@@ -33,7 +36,7 @@ interface Task {
 }
 
 function task(everyMs: number, run: () => Promise<void>): Task {
-  return { everyMs, run, dueMs: 0, isRunning: false, failure: undefined, answeredMs: undefined };
+  return { everyMs, run, dueMs: 0, askedMs: undefined, failure: undefined, answeredMs: undefined };
 }
 
 /** Returns the JSON of an answer. Rejects with the server's reason, or why there is no answer. */
@@ -77,6 +80,7 @@ export class App implements Page {
   private leaving = new AbortController();
   /** Whether the address is so new that its panel, if it has one, is kept in sight. */
   private isOpening = false;
+  private isDrawnLate = false;
   private readonly focus: FocusKeeper;
   private readonly viewTask = task(0, async () => this.view.load?.(this));
   private readonly overviewTask = task(OVERVIEW_MS, async () => {
@@ -138,7 +142,10 @@ export class App implements Page {
     const current = silence === undefined ? overview : undefined;
     const verdict = current && this.verdict && verdictFor(current, this.verdict);
     const unavailable = current?.regions.unavailable;
-    const failed = [this.viewTask, this.overviewTask].find(({ failure }) => failure !== undefined);
+    const { isLate } = this;
+    this.isDrawnLate = isLate;
+    const late = isLate ? this.overviewTask : undefined;
+    const failed = [this.viewTask, this.overviewTask].find(({ failure }) => failure !== undefined) ?? late;
     // Notices come and go inside of boxes that stay, so that the view keeps its elements.
     const parts = [
       h("div", {}, silence !== undefined && silenceNotice(silence)),
@@ -151,13 +158,20 @@ export class App implements Page {
     ];
     this.focus.during(() => update(this.content, parts));
     view.paint?.(this.content, this);
-    const states = [current && stateOf(current), verdict && toleranceBadge(verdict)];
+    const states = isLate
+      ? [badge("warn", "PD is slow to answer")]
+      : [current && stateOf(current), verdict && toleranceBadge(verdict)];
     update(this.state, silence === undefined ? states : [badge("bad", "PD does not answer")]);
     if (this.isOpening) this.content.querySelector(".panel")?.scrollIntoView({ block: "nearest" });
   }
 
   private get view(): View {
     return this.views[this.name] as View;
+  }
+
+  /** A frozen server or a broken network fails no request until its time is over. */
+  private get isLate(): boolean {
+    return performance.now() - (this.overviewTask.askedMs ?? Infinity) >= LATE_MS;
   }
 
   private problem(): Child {
@@ -202,18 +216,19 @@ export class App implements Page {
   private tick(): void {
     if (document.hidden) return;
     const nowMs = performance.now();
-    if (this.reloadMs <= nowMs && !this.viewTask.isRunning) {
+    if (this.reloadMs <= nowMs && this.viewTask.askedMs === undefined) {
       this.reloadMs = Number.POSITIVE_INFINITY;
       this.viewTask.dueMs = 0;
     }
+    if (this.isLate !== this.isDrawnLate) this.draw();
     // The overview says what a view may ask for.
     const isWaiting = (each: Task): boolean => each === this.viewTask && this.overviewTask.dueMs === 0;
     for (const each of this.tasks)
-      if (!each.isRunning && each.dueMs <= nowMs && !isWaiting(each)) void this.run(each, this.leaving.signal);
+      if (each.askedMs === undefined && each.dueMs <= nowMs && !isWaiting(each)) void this.run(each, this.leaving.signal);
   }
 
   private async run(each: Task, signal: AbortSignal): Promise<void> {
-    each.isRunning = true;
+    each.askedMs = performance.now();
     let failure: string | undefined;
     try {
       await each.run();
@@ -223,7 +238,7 @@ export class App implements Page {
     // The view's task belongs to what the address named when it began.
     if (each === this.viewTask && signal.aborted) return;
     each.failure = failure;
-    each.isRunning = false;
+    each.askedMs = undefined;
     each.dueMs = performance.now() + (failure === undefined ? each.everyMs : RETRY_MS);
     if (failure === undefined) each.answeredMs = Date.now();
     this.draw();
