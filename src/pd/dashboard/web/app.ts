@@ -6,6 +6,7 @@ import { learnKeyNames, learnNames, storeName } from "./names.js";
 import { outageNotice, outageTitle, silenceNotice } from "./outage.js";
 import { type Page, type Query, queryText, type View } from "./page.js";
 import { badge, withAddresses } from "./parts.js";
+import { ScrollKeeper } from "./scroll.js";
 import { dateTime } from "./text.js";
 import { isTroubled, toleranceBadge, toleranceNotice, verdictFor } from "./tolerance.js";
 import type { ErrorJson, KeyNames, LoadJson, OverviewJson, ToleranceJson } from "./types.js";
@@ -82,22 +83,24 @@ export class App implements Page {
   private isOpening = false;
   private isDrawnLate = false;
   private readonly focus: FocusKeeper;
+  private readonly scroll = new ScrollKeeper();
   private readonly viewTask = task(0, async () => this.view.load?.(this));
   private readonly overviewTask = task(OVERVIEW_MS, async () => {
     this.overview = await ask<OverviewJson>("overview", {}, new AbortController().signal);
     learnNames(this.overview);
   });
+  private readonly verdictTask = task(OVERVIEW_MS, async () => {
+    // A failure must not leave an old "yes" standing.
+    let verdict: ToleranceJson | undefined;
+    try {
+      verdict = await ask<ToleranceJson>("tolerance", {}, new AbortController().signal);
+    } finally {
+      this.verdict = verdict;
+    }
+  });
   private readonly tasks = [
     this.overviewTask,
-    task(OVERVIEW_MS, async () => {
-      // A failure must not leave an old "yes" standing.
-      let verdict: ToleranceJson | undefined;
-      try {
-        verdict = await ask<ToleranceJson>("tolerance", {}, new AbortController().signal);
-      } finally {
-        this.verdict = verdict;
-      }
-    }),
+    this.verdictTask,
     task(LOAD_MS, async () => {
       // A failure leaves a gap, or the last rates would stand as if they were the present ones.
       let load: LoadJson = { atMs: (this.loads.at(-1)?.atMs ?? Date.now()) + LOAD_MS, stores: [] };
@@ -124,12 +127,17 @@ export class App implements Page {
     addEventListener("hashchange", () => this.open());
     matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.draw());
     addEventListener("resize", () => this.draw());
+    this.scroll.start();
     this.open();
     setInterval(() => this.tick(), TICK_MS);
   }
 
   get<T>(name: string, query: Query = {}): Promise<T> {
     return ask(name, query, this.leaving.signal);
+  }
+
+  replaceAddress(href: string): void {
+    this.scroll.mark(href);
   }
 
   reloadIn(ms: number): void {
@@ -154,7 +162,11 @@ export class App implements Page {
       h("h1", {}, view.title),
       h("div", {}, silence === undefined && this.problem(), failed && oldNotice(failed)),
       h("div", { class: failed && "old" }, view.draw(this)),
-      h("div", {}, current && verdict && !isTroubled(verdict) && this.name === "overview" && toleranceNotice(current, verdict)),
+      h(
+        "div",
+        {},
+        current && verdict && !isTroubled(verdict) && this.name === "overview" && toleranceNotice(current, verdict),
+      ),
     ];
     this.focus.during(() => update(this.content, parts));
     view.paint?.(this.content, this);
@@ -163,6 +175,7 @@ export class App implements Page {
       : [current && stateOf(current), verdict && toleranceBadge(verdict)];
     update(this.state, silence === undefined ? states : [badge("bad", "PD does not answer")]);
     if (this.isOpening) this.content.querySelector(".panel")?.scrollIntoView({ block: "nearest" });
+    this.scroll.keep();
   }
 
   private get view(): View {
@@ -190,6 +203,7 @@ export class App implements Page {
       return;
     }
     const isFirst = this.name === "";
+    const isReturn = this.scroll.open();
     this.leaving.abort();
     this.leaving = new AbortController();
     this.name = name;
@@ -203,12 +217,12 @@ export class App implements Page {
     }
     Object.assign(this.viewTask, task(this.view.everyMs, this.viewTask.run));
     if (isOther) this.content.replaceChildren();
-    this.isOpening = true;
+    this.isOpening = !isReturn;
     this.draw();
     resetFields(this.content);
     if (isOther && !isFirst) {
       this.focus.reset();
-      scrollTo(0, 0);
+      if (!isReturn) scrollTo(0, 0);
     }
     this.tick();
   }
@@ -224,7 +238,8 @@ export class App implements Page {
     // The overview says what a view may ask for.
     const isWaiting = (each: Task): boolean => each === this.viewTask && this.overviewTask.dueMs === 0;
     for (const each of this.tasks)
-      if (each.askedMs === undefined && each.dueMs <= nowMs && !isWaiting(each)) void this.run(each, this.leaving.signal);
+      if (each.askedMs === undefined && each.dueMs <= nowMs && !isWaiting(each))
+        void this.run(each, this.leaving.signal);
   }
 
   private async run(each: Task, signal: AbortSignal): Promise<void> {
@@ -243,6 +258,8 @@ export class App implements Page {
     if (failure === undefined) each.answeredMs = Date.now();
     this.draw();
     if (each === this.viewTask) this.isOpening = false;
+    // These two decide the height of the page: the verdict's notice stands above the view.
+    if (this.viewTask.answeredMs !== undefined && this.verdictTask.dueMs > 0) this.scroll.settle();
     // The view may have waited for this answer.
     if (each === this.overviewTask) this.tick();
   }

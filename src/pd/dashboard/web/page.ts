@@ -16,6 +16,8 @@ export interface Page {
   get<T>(name: string, query?: Query): Promise<T>;
   /** Draws the view again, after a change of its own state. */
   draw(): void;
+  /** Changes the address, with no step for the back button and no new load. */
+  replaceAddress(href: string): void;
   /** Has the view loaded again within so many milliseconds, if it is not due by then anyway. */
   reloadIn(ms: number): void;
 }

@@ -36,9 +36,6 @@ const ANSWERS: Readonly<Record<string, object>> = {
 const location = { hash: "" };
 Object.assign(globalThis, {
   location,
-  history: {
-    replaceState: (_: null, __: string, hash: string) => Object.assign(location, { hash }),
-  },
   document: { createElement: () => new FakeElement() },
   Node: FakeElement,
   FormData: class {
@@ -65,7 +62,8 @@ async function open(address: string) {
     Object.assign(asked, given);
     return ANSWERS[what];
   };
-  const page = { query: new URLSearchParams(query), get, draw: () => {}, reloadIn: () => {} };
+  const replaceAddress = (hash: string) => Object.assign(location, { hash });
+  const page = { query: new URLSearchParams(query), get, replaceAddress, draw: () => {}, reloadIn: () => {} };
   await view.load(page);
   const parts = partsOf(view.draw(page));
   const elements = parts.filter((part) => part instanceof FakeElement);
@@ -91,7 +89,7 @@ test("the server is asked for what the address names, and links keep the filter"
   assert.ok(regions.all("value").includes("k1"));
   assert.ok(regions.all("href").includes("#/regions?find=k1&store=2&order=size"));
   const keys = await open("#/keys?kind=txn&keyspace=shop&start=a&at=62&prefix=a&contains=0xff");
-  const filters = { prefix: "61", contains: "ff" };
+  const filters = { prefix: "61", contains: "30786666" };
   assert.equal(keys.asked, { kind: "txn", keyspace: "shop", start: "61", at: "62", before: undefined, ...filters });
 });
 

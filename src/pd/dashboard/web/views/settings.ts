@@ -52,7 +52,7 @@ export const SETTINGS: View = {
       page.query.set("find", (event.currentTarget as HTMLInputElement).value);
       page.draw();
       // A letter is neither a step for the back button nor a reason to ask all stores again.
-      history.replaceState(null, "", hrefOf("settings", Object.fromEntries(page.query)));
+      page.replaceAddress(hrefOf("settings", Object.fromEntries(page.query)));
     };
     return [
       h(
