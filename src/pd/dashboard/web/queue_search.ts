@@ -10,7 +10,7 @@ const QUEUES_MAX = 1000;
 /** For so long one load of the view continues the first pass. Later passes take one step in each load. */
 const SEARCH_MS = 1000;
 
-export class QueueSearch {
+export class QueueFinder {
   /** "searching" until the first pass has ended; "cut" if the last pass has stopped at its limit. */
   state: "searching" | "complete" | "cut" = "searching";
   hasKeyspaces = false;

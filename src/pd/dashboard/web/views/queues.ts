@@ -13,7 +13,7 @@ import { type Child, h } from "../dom.js";
 import { filterForm } from "../form.js";
 import type { Page, Query, View } from "../page.js";
 import { asking, type Column, pager, table, textLines, withCommands } from "../parts.js";
-import { QueueSearch } from "../queue_search.js";
+import { QueueFinder } from "../queue_search.js";
 import type { JobsJson, QueueCountsJson } from "../types.js";
 import { counted, drawJobs, hrefTo, jobsQuery, STATE_NAMES, STATES } from "./jobs.js";
 
@@ -21,7 +21,7 @@ import { counted, drawJobs, hrefTo, jobsQuery, STATE_NAMES, STATES } from "./job
 interface Listed extends QueueCountsJson {
   readonly names: readonly string[];
   readonly total: number;
-  readonly state: QueueSearch["state"];
+  readonly state: QueueFinder["state"];
 }
 
 const FIELDS = [{ name: "queue", label: "Queue", placeholder: 'mails or ["mails","eu"]' }];
@@ -32,7 +32,7 @@ const SEARCH_NOTES = {
   cut: "The search has stopped at its limit of queues. Name a queue that is missing, or use `rutile ctl queue`.",
 } as const;
 
-let search = new QueueSearch(undefined);
+let search = new QueueFinder(undefined);
 let found: Answered<Listed> | undefined;
 let chosen: Answered<JobsJson> | undefined;
 let keyspaces: readonly string[] = [];
@@ -44,7 +44,7 @@ function listQuery(page: Page): Query & { readonly from: number } {
 
 async function listQueues(page: Page): Promise<Listed> {
   const { from, keyspace } = listQuery(page);
-  if (search.keyspace !== keyspace) search = new QueueSearch(keyspace);
+  if (search.keyspace !== keyspace) search = new QueueFinder(keyspace);
   await search.advance(page);
   const { queues, state } = search;
   const names = queues.slice(from, from + PAGE_QUEUES).map(({ name }) => name);
