@@ -111,7 +111,7 @@ async function run(context: CtlContext, from: string, flags: RestoreFlags): Prom
   const selection = keys && { keys, prefixes, keyspace: context.options.keyspace };
   const find: Run["find"] = async (otherwise) => {
     const place = placeOfFlags(from, flags);
-    const at = flags.at && (await timestampFor(context, place, flags.at));
+    const at = flags.at && (await timestampFor(context, place, flags.at, generation));
     return restorePoint(place, at ?? otherwise, generation);
   };
   const path = context.dataPath();
@@ -127,17 +127,28 @@ async function run(context: CtlContext, from: string, flags: RestoreFlags): Prom
   context.printOne(`cluster ${clusterId}`, { cluster_id: `${clusterId}` });
 }
 
-/** No PD of the backup is at hand. But if its clock was ahead, the present is at least the newest point in time. */
-async function timestampFor(context: CtlContext, place: BackupLocation, time: PointInTime): Promise<bigint> {
+/**
+ * No PD of the backup is at hand. But if the clock of the restored generation was ahead, the present is at least its
+ * end. If another generation ends even later, nothing tells which of the clocks is wrong.
+ */
+async function timestampFor(
+  context: CtlContext,
+  place: BackupLocation,
+  time: PointInTime,
+  wanted: number | undefined,
+): Promise<bigint> {
   if (time.kind !== "age") return time.ts;
   const ownTs = composeTs(BigInt(Date.now()), 0n);
   const { spans } = await overviewOf(await continuousAt(place), false);
-  const nowTs = spans.reduce((ts, { lastTs }) => (lastTs > ts ? lastTs : ts), ownTs);
-  if (nowTs > ownTs) {
-    const newestText = `the newest point in time, ${timeOf(nowTs)},`;
-    context.note(`${newestText} is ahead of this machine's clock; the age is counted back from that point`);
+  const newest = spans.toSorted((a, b) => Number(a.lastTs - b.lastTs)).at(-1);
+  if (newest === undefined || newest.lastTs <= ownTs) return timestampAt(time, ownTs);
+  const ahead = `the newest point in time, ${timeOf(newest.lastTs)}, is ahead of this machine's clock`;
+  if (newest.generation !== (wanted ?? spans.findLast(({ isBranch }) => !isBranch)?.generation)) {
+    const remedy = "give --at a date or a timestamp; `rutile ctl backup status` shows what each generation covers";
+    throw new ToolError(`${ahead}, and belongs to generation ${newest.generation}, so an age is ambiguous; ${remedy}`);
   }
-  return timestampAt(time, nowTs);
+  context.note(`${ahead}; the age is counted back from that point`);
+  return timestampAt(time, newest.lastTs);
 }
 
 /** Returns the flags of ctl that name files, for the command that goes on. */

@@ -82,8 +82,14 @@ test("an original that was only stopped takes its target back, and both are told
   assert.equal(await restored(shop.target), ["a=2"]);
   // Only the branch shows how far this machine's clock is behind.
   const now = mock.method(Date, "now", () => 0);
-  const pairs = await restored(shop.target, "--generation", "2", "--at", "1ms").finally(() => now.mock.restore());
-  assert.match(`${pairs}`, /^a=laptop/);
+  try {
+    assert.match(`${await restored(shop.target, "--generation", "2", "--at", "1ms")}`, /^a=laptop/);
+    // The branch's clock might as well be ahead.
+    const refusal = await refused("--data-dir", join(shop.folder, "aged"), "restore", shop.target, "--at", "1ms");
+    assert.match(refusal, /belongs to generation 2, so an age is ambiguous/);
+  } finally {
+    now.mock.restore();
+  }
 });
 
 test("a restore of another backup is a stranger, and a slip in the target can be taken back", async () => {
