@@ -77,7 +77,9 @@ async function whyNotUpgraded({ advertisedAddress, clientTls }: OwnPd): Promise<
   const pd = new PdClient({ endpoints: [advertisedAddress], tls: clientTls });
   const stores = await pd.getAllStores().finally(() => pd.close());
   if (!stores.ok) return `PD does not list the stores (${stores.error.message}); try again`;
-  const old = stores.value.find((it) => !it.removed && clusterVersionIn(it.gitHash) < HOSTS_CLUSTER_VERSION);
+  // A rebuilt PD knows no version of a store until that registers.
+  const known = stores.value.filter(({ gitHash, removed }) => !removed && gitHash !== "");
+  const old = known.find(({ gitHash }) => clusterVersionIn(gitHash) < HOSTS_CLUSTER_VERSION);
   return old && `store ${old.id} has not run this version yet; omit --stores until it is upgraded or removed`;
 }
 

@@ -6,44 +6,40 @@ import type { ScheduleCluster } from "./cluster.js";
 
 type HostOf = (store: StoreInfo) => string | Id;
 
+/** A host is the stores of one `rutile start`. Placement rules overrule that: they may want two replicas there. */
+function hostRule({ placement }: ScheduleCluster, region: Region): HostOf {
+  return placement.rulesOf(region) === undefined ? ({ meta }) => groupOf(meta) : ({ meta }) => meta.id;
+}
+
 /**
- * Returns what a host is for a region: the stores of one `rutile start`. Placement rules overrule that, because they
- * may want two replicas there.
- *
- * Addresses only suggest that further stores share a machine. So they count only where no labels say better, and
- * only while the region has one voter. Such a guess keeps a region from further copies, and never deletes one.
+ * As `hostRule`, but stores at one address count as a host too, unless labels say better or the region has several
+ * voters. This is a guess. So it only ever keeps a replica from a store, and is no reason to move or delete one.
  */
-function hostRule(cluster: ScheduleCluster, region: Region, mayGuess = true): HostOf {
+function machineRule(cluster: ScheduleCluster, region: Region): HostOf {
   const { basic, config, hasMachinePerHost, placement } = cluster;
-  if (placement.rulesOf(region) !== undefined) return ({ meta }) => meta.id;
-  const isByAddress = hasMachinePerHost && config.locationLabels.length === 0 && voters(region).length === 1;
-  if (!isByAddress || !mayGuess) return ({ meta }) => groupOf(meta);
+  const hasSay = config.locationLabels.length > 0 || placement.rulesOf(region) !== undefined;
+  if (!hasMachinePerHost || hasSay || voters(region).length > 1) return hostRule(cluster, region);
   // After a move, the stores of one `rutile start` report their new addresses one by one.
   return (store) => hostOfStore(basic.getStore(groupOf(store.meta)) ?? store);
 }
 
-/** Returns whether one of `holders` is on the host of the store. */
-export function sharesHost(
-  cluster: ScheduleCluster,
-  region: Region,
-  holders: readonly Id[],
-  storeId: Id,
-  mayGuess = true,
-): boolean {
-  const rule = hostRule(cluster, region, mayGuess);
-  const hostOf = (id: Id): string | Id => {
-    const store = cluster.basic.getStore(id);
-    return store === undefined ? id : rule(store);
+const sharing =
+  (ruleOf: typeof hostRule) =>
+  (cluster: ScheduleCluster, region: Region, holders: readonly Id[], storeId: Id): boolean => {
+    const rule = ruleOf(cluster, region);
+    const hostOf = (id: Id): string | Id => {
+      const store = cluster.basic.getStore(id);
+      return store === undefined ? id : rule(store);
+    };
+    const host = hostOf(storeId);
+    return holders.some((id) => hostOf(id) === host);
   };
-  const host = hostOf(storeId);
-  return holders.some((id) => hostOf(id) === host);
-}
 
-/** Returns whether the host of the replica on a store has another replica of the region. */
-export function isBesideAnother(cluster: ScheduleCluster, region: Region, storeId: Id, mayGuess = true): boolean {
-  const others = storeIds(region).filter((id) => id !== storeId);
-  return sharesHost(cluster, region, others, storeId, mayGuess);
-}
+/** Returns whether one of `holders` is on the host of the store. */
+export const sharesHost = sharing(hostRule);
+
+/** Returns whether one of `holders` is on the host of the store, or seems to be on its machine. */
+export const sharesMachine = sharing(machineRule);
 
 /** Returns whether the replica on `from`, one of `holders`, may move to `to`. Within its host it always may. */
 export function hostAdmitsMove(
@@ -52,12 +48,12 @@ export function hostAdmitsMove(
   holders: readonly Id[],
   { from, to }: { readonly from: Id; readonly to: Id },
 ): boolean {
-  return !sharesHost(cluster, region, holders, to) || sharesHost(cluster, region, [from], to);
+  return !sharesMachine(cluster, region, holders, to) || sharesHost(cluster, region, [from], to);
 }
 
 /** Returns how many replicas of the region the stores can hold. */
 export function countHosts(cluster: ScheduleCluster, region: Region, stores: readonly StoreInfo[]): number {
-  return new Set(stores.map(hostRule(cluster, region))).size;
+  return new Set(stores.map(machineRule(cluster, region))).size;
 }
 
 function stayingStores({ basic }: ScheduleCluster): StoreInfo[] {
@@ -68,7 +64,7 @@ function stayingStores({ basic }: ScheduleCluster): StoreInfo[] {
 export function isBarredFromRest(cluster: ScheduleCluster, region: Region): boolean {
   const holders = storeIds(region);
   const rest = stayingStores(cluster).filter(({ meta }) => !holders.includes(meta.id));
-  return rest.length > 0 && rest.every(({ meta }) => sharesHost(cluster, region, holders, meta.id));
+  return rest.length > 0 && rest.every(({ meta }) => sharesMachine(cluster, region, holders, meta.id));
 }
 
 /** Returns whether for each of its regions, enough hosts stay without a store or another store of its host is free. */

@@ -5,7 +5,7 @@
 import type { PeerInfo } from "../../../format/region/index.js";
 import { isCaughtUp, learners, type RegionInfo } from "../../core/index.js";
 import { movePeerOperator, removePeerOperator } from "../create_operator.js";
-import { isBesideAnother } from "../hosts.js";
+import { sharesHost } from "../hosts.js";
 import type { Operator } from "../operator.js";
 import { checkStore } from "../steps.js";
 import { type CheckContext, reported } from "./context.js";
@@ -22,7 +22,10 @@ export function checkHosts(context: CheckContext, region: RegionInfo): Operator 
 /** Such a learner is left when a move within its host has ended halfway. */
 function removeSurplus(context: CheckContext, region: RegionInfo): Operator | undefined {
   const { cluster } = context;
-  const surplus = learners(region.meta).filter(({ storeId }) => isBesideAnother(cluster, region.meta, storeId, false));
+  const surplus = learners(region.meta).filter((peer) => {
+    const others = region.meta.peers.filter((other) => other !== peer).map(({ storeId }) => storeId);
+    return sharesHost(cluster, region.meta, others, peer.storeId);
+  });
   const isIll = ({ id, storeId }: PeerInfo): boolean =>
     !isCaughtUp(region, id) || checkStore(cluster, storeId) !== undefined;
   const old = surplus.find(isIll) ?? surplus.at(-1);

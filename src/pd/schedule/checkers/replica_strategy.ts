@@ -19,7 +19,7 @@ import {
   regionTarget,
   regionTargetLasting,
 } from "../filters.js";
-import { sharesHost } from "../hosts.js";
+import { sharesHost, sharesMachine } from "../hosts.js";
 import { constraintsBeside, type ReplicaConstraints } from "../replica_constraints.js";
 import { checkHeard } from "../steps.js";
 
@@ -68,9 +68,10 @@ export function storeToAdd(
   place: ReplicaConstraints,
   isAlive: (storeId: Id) => boolean = () => true,
 ): Choice {
-  const holders = storeIds(region.meta);
+  const [holders, staying] = [storeIds(region.meta), others.map(({ meta }) => meta.id)];
   return chooseStore(context, region, others, place, (id) => {
     if (sharesHost(context.cluster, region.meta, holders, id)) return "same-host";
+    if (sharesMachine(context.cluster, region.meta, staying, id)) return "same-host";
     return isAlive(id) ? undefined : "disconnected";
   });
 }

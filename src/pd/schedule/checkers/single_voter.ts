@@ -7,7 +7,6 @@
 import type { PeerInfo } from "../../../format/region/index.js";
 import { type Id, isCaughtUp, isLeaving, learners, type RegionInfo } from "../../core/index.js";
 import { addPeerOperator, changeVotersOperator, removePeerOperator } from "../create_operator.js";
-import { isBesideAnother } from "../hosts.js";
 import type { Operator } from "../operator.js";
 import { checkHeard, checkStore, isHeardAfter } from "../steps.js";
 import { type CheckContext, reported, stuck } from "./context.js";
@@ -35,10 +34,7 @@ export class SingleVoterChecker {
     context.metrics.checker(NAME, "check");
     const needs = needsOf(context, region, region.meta.peers);
     const ready = standbys(needs).filter(
-      ({ id, storeId }) =>
-        isCaughtUp(region, id) &&
-        checkStore(context.cluster, storeId) === undefined &&
-        !isBesideAnother(context.cluster, region.meta, storeId),
+      ({ id, storeId }) => isCaughtUp(region, id) && checkStore(context.cluster, storeId) === undefined,
     );
     if (ready.length >= 2) return this.promote(region, ready);
     this.forget(region.meta.id);
@@ -79,8 +75,8 @@ export class SingleVoterChecker {
 }
 
 /**
- * Removes a learner that nothing wants, or whose store leaves. One on a silent store, or beside another replica, gets
- * no vote but may be the only other copy: it goes only to make room for a store that can take it.
+ * Removes a learner that nothing wants, or whose store leaves. One on a silent store may be the only
+ * other copy, and its host may just be restarting: it goes only to make room for a store that can take it.
  */
 function removeUseless(context: CheckContext, region: RegionInfo, needs: readonly Need[]): Operator | undefined {
   const { cluster } = context;
@@ -93,9 +89,7 @@ function removeUseless(context: CheckContext, region: RegionInfo, needs: readonl
       const near = storeOnSameHost(context, region, peer.storeId);
       return near.storeId !== undefined || !near.isPassing;
     }
-    const mayVote =
-      checkHeard(cluster, peer.storeId) === undefined && !isBesideAnother(cluster, region.meta, peer.storeId);
-    if (need.peers.length < need.count || mayVote) return false;
+    if (need.peers.length < need.count || checkHeard(cluster, peer.storeId) === undefined) return false;
     const peers = need.peers.filter((other) => other !== peer);
     const without = { ...need, count: need.peers.length, peers };
     return storeForNeeds(context, region, [without])?.storeId !== undefined;
@@ -109,8 +103,7 @@ function removeUseless(context: CheckContext, region: RegionInfo, needs: readonl
 function addLearner(context: CheckContext, region: RegionInfo, needs: readonly Need[]): Operator | undefined {
   const choice = context.cluster.config.enableMakeUpReplica ? storeForNeeds(context, region, needs) : undefined;
   if (choice?.storeId === undefined) {
-    const why =
-      choice?.reason ?? "a learner lags behind, is on a silent store, or shares its host with another replica";
+    const why = choice?.reason ?? "a learner lags behind, or its store is silent";
     const reason = `one voter until two learners have caught up (avoid-two-voters): ${why}`;
     return stuck(context, region, NAME, "no-target-store", reason);
   }

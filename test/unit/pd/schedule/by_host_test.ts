@@ -92,20 +92,38 @@ test("stores that were started by hand join the host at their address, so no sec
   assert.is(await cluster.rest(), "A");
   await cluster.add("bb");
   assert.is(await cluster.rest(), "Ab");
-  await cluster.remove(cluster.storesOn("b").slice(0, 1), false);
+  assert.not.ok(cluster.operatorDescs().has("balance-region"), "nothing moves within an address");
+  const [holder] = cluster.storesOn("b").filter((id) => cluster.peerCounts().get(id)) as [number];
+  assert.match((await cluster.pd.removeStore(holder))?.message ?? "", "--shrink");
+  await cluster.remove([holder], true);
   assert.is(await cluster.rest(), "Ab");
   await cluster.add("c");
   assert.is(await cluster.rest(), "ABC");
 });
 
-test("an upgrade deletes no second copy at the same address, and that copy gives way to a third host", async () => {
+test("a store that was started by hand takes the place of a lone host's store, also if PD restarts", async () => {
+  for (const avoidTwoVoters of [false, true]) {
+    const cluster = await new HostsCluster({ seed, isByHand: true, config: { avoidTwoVoters } }).found("aa", 3);
+    await cluster.rest();
+    const [first] = cluster.storesOn() as [number];
+    assert.match((await cluster.pd.removeStore(first))?.message ?? "", "--shrink");
+    await cluster.pd.removeStore(first, { shrinks: true });
+    await cluster.until(MINUTE_MS, "a learner", () => cluster.shapes.includes("a"));
+    cluster.restartPd();
+    await cluster.remove([first], true);
+    assert.is(await cluster.rest(), "A");
+  }
+});
+
+test("an upgrade keeps a second copy at the same address, until three hosts have one each", async () => {
   let isUpgraded = false;
   const cluster = await new HostsCluster({ seed, isByHand: true, hasMachinePerHost: () => isUpgraded }).found("aa");
+  cluster.onChange = ({ meta }) => assert.ok(!isUpgraded || meta.peers.length > 1);
   assert.is(await cluster.rest(), "Aa");
   isUpgraded = true;
   assert.is(await cluster.rest(), "Aa");
   await cluster.add("b");
-  assert.is(await cluster.rest(), "Aab");
+  assert.is(await cluster.rest(), "AAB");
   await cluster.add("c");
   assert.is(await cluster.rest(), "ABC");
 });
