@@ -48,7 +48,8 @@ export const RAFTSTORE_FIELDS = {
       1,
       COUNT_MAX,
       "Number of applied entries above which the log is truncated even if a replica lacks some; that replica " +
-        "then needs a snapshot. The default is 3/4 of coprocessor.region-split-size in KiB.",
+        "then needs a snapshot. It grows in proportion for a Region above coprocessor.region-max-size. The default " +
+        "is 3/4 of coprocessor.region-split-size in KiB.",
     ),
   ),
   "raftstore.raft-log-gc-size-limit": online(

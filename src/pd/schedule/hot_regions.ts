@@ -3,6 +3,7 @@
  * Source: pd pkg/statistics/hot_peer_cache.go, with its least thresholds.
  */
 import type { Id, RegionInfo } from "../core/index.js";
+import { LoadBorders } from "./merge/load_borders.js";
 
 export type Flow = "read" | "write";
 export const FLOWS: readonly Flow[] = ["read", "write"];
@@ -53,6 +54,7 @@ export class HotRegions {
     write: new Map<Id, HotRegion>(),
   };
 
+  readonly borders = new LoadBorders();
   /** Until when the parts of a split by load count as hot. */
   private readonly presumed = new Map<Id, number>();
 
@@ -75,6 +77,12 @@ export class HotRegions {
   list(flow: Flow, nowMs: number): readonly HotRegion[] {
     for (const [id, { atMs }] of this.hot[flow]) if (nowMs - atMs > STALE_MS) this.hot[flow].delete(id);
     return [...this.hot[flow].values()].sort((a, b) => b.bytes - a.bytes);
+  }
+
+  /** Returns the keys a second that a region reads and writes; 0 unless it is hot. */
+  keysOf(id: Id, nowMs: number): number {
+    const known = FLOWS.flatMap((flow) => this.hot[flow].get(id) ?? []);
+    return known.reduce((sum, { atMs, keys }) => sum + (nowMs - atMs <= STALE_MS ? keys : 0), 0);
   }
 
   /** Returns whether a region was hot in at least `degree` reports in a row. */

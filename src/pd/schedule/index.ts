@@ -15,5 +15,6 @@ export type { AddressedOrder, OrderSink } from "./order.js";
 export * from "./placement.js";
 export * from "./replica_constraints.js";
 export * from "./scheduler_controller.js";
+export { openRegionMaxMiB } from "./space.js";
 export { stepText } from "./steps.js";
 export type { LimitKind, StoreLimits } from "./store_limit.js";

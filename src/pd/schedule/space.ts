@@ -4,13 +4,20 @@
  * Beyond PD: stores whose disks look alike are compared only by what they hold. Free space is measured at different
  * moments; on nearly full disks, and with several stores on one disk, that noise alone would move regions back and forth.
  */
-import { type RegionInfo, regionScore, type StoreInfo, type StoreStatus, storeIds } from "../core/index.js";
-import { type FilterContext, scatterTarget } from "./filters.js";
+import { tidbPrefixOf } from "../../format/codec/index.js";
+import {
+  balanceSize,
+  type RegionInfo,
+  regionScore,
+  type StoreInfo,
+  type StoreStatus,
+  storeIds,
+} from "../core/index.js";
+import { type FilterContext, scatterTarget, USUAL_REGION_MAX_MIB } from "./filters.js";
 import { Influence } from "./influence.js";
 import { fitsConstraints } from "./replica_constraints.js";
 
-/** The default of coprocessor.region-max-size. No smaller region is split for its space. */
-export const USUAL_REGION_MAX_MIB = 384;
+const MERGED_SHARE = 0.75;
 /** Stores that differ by less than twice this share of the fuller one are not worth a split. */
 const EVEN_SHARE = 0.1;
 /**
@@ -64,7 +71,14 @@ export function shouldMove(whole: SpaceRound, source: StoreInfo, target: StoreIn
 
 /** Returns how large a region gets before its store splits it, if all its stores leave that to PD; otherwise 0. */
 export function openRegionMaxMiB({ cluster }: FilterContext, { meta }: RegionInfo): number {
+  if (tidbPrefixOf(meta.startKey) !== undefined) return 0;
   return Math.min(...storeIds(meta).map((id) => cluster.basic.getStore(id)?.stats?.openRegionMaxMiB ?? 0));
+}
+
+/** Returns whether two regions of `open()` together stay well below a split; undefined for other regions. */
+export function fitsOpenSize(context: FilterContext, one: RegionInfo, other: RegionInfo): boolean | undefined {
+  const maxMiB = Math.min(openRegionMaxMiB(context, one), openRegionMaxMiB(context, other));
+  return maxMiB === 0 ? undefined : balanceSize(one) + balanceSize(other) <= maxMiB * MERGED_SHARE;
 }
 
 /**

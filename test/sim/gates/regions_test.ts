@@ -56,6 +56,39 @@ for (const [hosts, limitMs] of [
   });
 }
 
+test("a table stays spread although the faster hosts could each serve it all", async () => {
+  const cluster = await new TablesCluster(seed, 100).begin("abc");
+  cluster.others = { speed: 10 };
+  cluster.workload = evenReads(4000);
+  await cluster.settle();
+  assert.is(cluster.regions.size, 3);
+});
+
+test("transfers get their Region back after a burst of reads has split it", async () => {
+  const cluster = await new TablesCluster(seed, 300).begin("abc");
+  cluster.workload = evenReads(12_000);
+  await cluster.until(MINUTE_MS, "a split", () => cluster.regions.size > 1);
+  cluster.workload = { rate: 1500, draw: (random) => [random(), random()] };
+  await cluster.settle();
+  assert.is(cluster.regions.size, 1);
+});
+
+test("Regions merge on two hosts too, but not beyond a small size for open()", async () => {
+  const cluster = await new TablesCluster(seed, 120).begin("ab", 4);
+  cluster.openMaxMiB = 100;
+  await cluster.settle();
+  assert.is(cluster.regions.size, 2);
+});
+
+test("a large Region is not copied to a store without room for it and its snapshot", async () => {
+  const cluster = await new TablesCluster(seed, 2000).begin("a");
+  cluster.others = { freeMiB: 3000 };
+  await cluster.add("b");
+  assert.is(await cluster.rest(), "A");
+  cluster.others = { freeMiB: 5000 };
+  assert.is(await cluster.rest(), "Ab");
+});
+
 test("hot neighbours merge if one loop has room for both", async () => {
   const cluster = await new TablesCluster(seed, 300).begin("abc", 3);
   cluster.workload = { rate: 500, draw: (random) => [random(), random()] };

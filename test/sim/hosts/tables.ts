@@ -46,6 +46,8 @@ const rangeOf = ({ meta }: FakeRegion) => ({ start: placeOf(meta.startKey, 0), e
 export class TablesCluster extends HostsCluster {
   workload = IDLE;
   openMaxMiB = OPEN_MAX_MIB;
+  /** Of all stores but the first: how many times faster they are, and their free space. */
+  others: { readonly speed?: number; readonly freeMiB?: number } = {};
   private readonly watches = new Map<number, { readonly watch: LoadWatch; nowMs: number; calls: number }>();
 
   constructor(
@@ -123,14 +125,25 @@ export class TablesCluster extends HostsCluster {
       }
     }
     state.nowMs = this.nowMs;
-    return { openRegionMaxMiB: this.openMaxMiB, loopLoad: state.watch.report(() => led.map(({ meta }) => meta)) };
+    const { freeMiB } = this.traitsOf(storeId);
+    return {
+      ...(freeMiB !== undefined && { capacity: BigInt(freeMiB + 100) << 20n, available: BigInt(freeMiB) << 20n }),
+      flow: { keysRead: state.calls / HEARTBEAT_SECONDS, keysWritten: 0, bytesRead: 0, bytesWritten: 0 },
+      openRegionMaxMiB: this.openMaxMiB,
+      loopLoad: state.watch.report(() => led.map(({ meta }) => meta)),
+    };
+  }
+
+  private traitsOf(storeId: number): TablesCluster["others"] {
+    return storeId === this.storesOn()[0] ? {} : this.others;
   }
 
   private watchOf(storeId: number) {
     return this.watches.getOrInsertComputed(storeId, () => {
       const now = (): number => state.nowMs;
       const clock = { nowMs: now, turnMs: now, monotonicMs: now };
-      const utilization = (): number => Math.min(1, state.calls / HEARTBEAT_SECONDS / LOOP_CALLS);
+      const utilization = (): number =>
+        Math.min(1, state.calls / HEARTBEAT_SECONDS / LOOP_CALLS / (this.traitsOf(storeId).speed ?? 1));
       const state = { nowMs: this.nowMs, calls: 0 };
       return Object.assign(state, { watch: new LoadWatch(WATCH_DEFAULTS, { clock, prng: this.prng, utilization }) });
     });

@@ -9,7 +9,7 @@ import { MINUTE_MS, rethrowAssertion, toHex } from "../../../base/index.js";
 import { decodeBytesAt } from "../../../format/codec/index.js";
 import { isHealthy, isRemoving, type RegionInfo, storePeer } from "../../core/index.js";
 import type { ScheduleConfig } from "../config.js";
-import { regionTarget } from "../filters.js";
+import { regionTarget, USUAL_REGION_MAX_MIB } from "../filters.js";
 import type { HotRegions } from "../hot_regions.js";
 import { keptApart, MERGE_LABEL, neighboursOf } from "../merge/borders.js";
 import { mergeRegionsOperator } from "../merge/create.js";
@@ -17,7 +17,7 @@ import type { SplitTimes } from "../merge/split_times.js";
 import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
 import { isReplicated } from "../replica_constraints.js";
-import { USUAL_REGION_MAX_MIB } from "../space.js";
+import { fitsOpenSize } from "../space.js";
 import type { CheckContext } from "./context.js";
 
 const NAME = "merge_checker";
@@ -67,8 +67,11 @@ export function isUndersized(region: RegionInfo, config: ScheduleConfig): boolea
   return size <= most.size && keys <= most.keys;
 }
 
-/** Returns what keeps a region from any merge for now: it has to rest, be well and be quiet. */
-export function unfit(context: MergeContext, region: RegionInfo, mayBeHot = false): Obstacle | undefined {
+/**
+ * Returns what keeps a region from any merge for now: it has to rest and be well. For a merge that may copy it, it must
+ * also be quiet and have all its replicas.
+ */
+export function unfit(context: MergeContext, region: RegionInfo, isInPlace = false): Obstacle | undefined {
   const { cluster, hot, operators, splitTimes } = context;
   const { id } = region.meta;
   const nowMs = cluster.nowMs();
@@ -83,7 +86,7 @@ export function unfit(context: MergeContext, region: RegionInfo, mayBeHot = fals
   if (!isHealthy(region) || region.pendingPeers.length > 0) {
     return { event: "special-peer", reason: "has replicas that are down or lag behind" };
   }
-  if (!mayBeHot && hot.isHot(id, degree, nowMs)) {
+  if (!isInPlace && hot.isHot(id, degree, nowMs)) {
     return { event: "hot-region", reason: "is a read or write hotspot" };
   }
   const label = [MERGE_LABEL, "schedule"].find((key) => cluster.placement.label(region.meta, key) === "deny");
@@ -94,7 +97,7 @@ export function unfit(context: MergeContext, region: RegionInfo, mayBeHot = fals
   if (running !== undefined) {
     return { event: "already-have", reason: `has an operator: ${running.desc}` };
   }
-  return isReplicated(context, region)
+  return isInPlace || isReplicated(context, region)
     ? undefined
     : { event: "abnormal-replica", reason: "has too few or too many replicas" };
 }
@@ -143,9 +146,8 @@ function unfitTarget(context: MergeContext, source: RegionInfo, target: RegionIn
   if (store !== undefined) return { event: "adj-abnormal-peerstore", reason: store };
   const isLarge = sizeOf(target).size > REGION_MAX.size * TARGET_TIMES;
   if (isLarge) return { event: "target-too-large", reason: "is too large" };
-  return splitsAgain(source, target, mostToMerge(cluster.config))
-    ? { event: "split-size-after-merge", reason: "is so large that both would be split again" }
-    : undefined;
+  const fits = fitsOpenSize(context, source, target) ?? !splitsAgain(source, target, mostToMerge(cluster.config));
+  return fits ? undefined : { event: "split-size-after-merge", reason: "is so large that both would be split again" };
 }
 
 /** Returns the operator that merges the region into a neighbour, if it is small and one fits. */

@@ -14,6 +14,7 @@ import {
 import {
   breaksIsolation,
   type FilterContext,
+  lacksRoomFor,
   type Refusal,
   regionSource,
   regionTarget,
@@ -108,7 +109,7 @@ function chooseStore(
   };
   const lasting = cluster.basic.getStores().filter((store) => {
     if (taken.has(store.meta.id) || refused(regionTargetLasting(context, store))) return false;
-    if (refused(refusalOf(store.meta.id))) return false;
+    if (refused(lacksRoomFor(store, region) ? "low-space" : refusalOf(store.meta.id))) return false;
     if (breaksIsolation(place, others, store)) return !refused("isolation");
     return place.allows(store) || !refused("rule");
   });

@@ -14,11 +14,11 @@ import {
   type StoreInfo,
 } from "../../core/index.js";
 import { splitRegionOperator } from "../create_operator.js";
-import { regionSource, regionTarget, scatterTarget } from "../filters.js";
+import { regionSource, regionTarget, scatterTarget, USUAL_REGION_MAX_MIB } from "../filters.js";
 import { FLOWS } from "../hot_regions.js";
 import type { Operator } from "../operator.js";
 import { fitsConstraints, isReplicated } from "../replica_constraints.js";
-import { isOwedElsewhere, openRegionMaxMiB, type SpaceRound, shouldMove, USUAL_REGION_MAX_MIB } from "../space.js";
+import { isOwedElsewhere, openRegionMaxMiB, type SpaceRound, shouldMove } from "../space.js";
 import { HotLoads } from "./hot_loads.js";
 import { isSettled, SAMPLE_REGIONS, type ScheduleContext, type Scheduler } from "./scheduler.js";
 

@@ -75,12 +75,16 @@ export class LoadSpreader {
     const isLed = region.leader?.storeId === source.meta.id && leaderSource(context, source) === undefined;
     if (!isLed || !isSettled(context, region)) return undefined;
     const takers = idleTakers(context, region, source, free).slice(0, PARTS_MAX - 1);
-    const keys = evenCuts(offer, region, takers.length + 1).map(({ key }) => key);
+    const cuts = evenCuts(offer, region, takers.length + 1);
+    const keys = cuts.map(({ key }) => key);
     if (keys.length === 0) return undefined;
     const built = splitRegionOperator(context, region, keys, { desc: "split-for-load", kind: "split" });
     if (!built.ok) return undefined;
     const untilMs = context.cluster.nowMs() + SETTLE_MS;
+    const { keysRead = 0, keysWritten = 0 } = source.stats?.flow ?? {};
     for (const [at, endKey] of keys.entries()) {
+      const share = (cuts[at + 1]?.share ?? 1) - (cuts[at - 1]?.share ?? 0);
+      context.hot.borders.note(endKey, (keysRead + keysWritten) * share);
       const [startKey, to] = [keys[at - 1] ?? region.meta.startKey, (takers[at] as StoreInfo).meta.id];
       this.parts.push({ startKey, endKey, from: source.meta.id, to, untilMs });
     }

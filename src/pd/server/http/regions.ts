@@ -3,7 +3,7 @@ import { EMPTY_BYTES, isJsonObject, MIB } from "../../../base/index.js";
 import { encodeBytes, keyspacePrefix, prefixedRange } from "../../../format/codec/index.js";
 import { inJointState, isLearner, isRemoved, isRemoving, parseId, type RegionInfo, voters } from "../../core/index.js";
 import { keyOfHex, rangeOf } from "../../placement/index.js";
-import { fitRegion, isPlaced, isUndersized } from "../../schedule/index.js";
+import { fitRegion, isPlaced, isUndersized, openRegionMaxMiB } from "../../schedule/index.js";
 import type { RaftCluster } from "../cluster.js";
 import { regionJson } from "./answers.js";
 import type { Json } from "./json.js";
@@ -117,8 +117,9 @@ async function oversized({ cluster, stores }: HttpDeps): Promise<Answer> {
       "no store has reported its coprocessor.region-max-size; check that PD reaches the stores' status ports",
     );
   }
-  const found = allRegions(cluster).filter(({ leader, stats }) => {
-    const openMiB = cluster.basic.getStore(leader?.storeId ?? 0)?.stats?.openRegionMaxMiB ?? 0;
+  const found = allRegions(cluster).filter((region) => {
+    const { leader, stats } = region;
+    const openMiB = openRegionMaxMiB(cluster.coordinator.operators.context, region);
     if (openMiB > 0) return stats.approximateSizeMiB >= openMiB;
     const max = limits.get(leader?.storeId ?? 0) ?? fallback;
     return Number(stats.approximateSizeMiB) * MIB >= max.sizeBytes || stats.approximateKeys >= max.keys;

@@ -84,9 +84,10 @@ export class ReadRun {
     }
     const { statistics } = details;
     const { processedKeys } = statistics.write;
-    this.countFlow(processedKeys, statistics.processedSize);
-    // The keys that a get has found need not be its first ones, so all of them count.
-    this.sample(reply.ok && isGet(tag) ? keys.length : processedKeys, statistics.processedSize, keyAt);
+    // A get of an absent key is load too.
+    const count = reply.ok && isGet(tag) ? keys.length : processedKeys;
+    this.countFlow(count, statistics.processedSize);
+    this.sample(count, statistics.processedSize, keyAt);
     metrics.onKeysRead(tag, processedKeys);
     txnMetrics.onScanned(tag, statistics);
     metrics.observeDuration(tag, nowMs - this.startedMs);

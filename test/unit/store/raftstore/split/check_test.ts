@@ -366,6 +366,19 @@ test("worker: the size for open() replaces the limits of bytes and keys, and hal
   await engine.close();
 });
 
+test("worker: a table of TiDB keeps the usual limits beside data of open()", async () => {
+  const engine = await rawEngine([]);
+  const startKey = keyFromRaw(Buffer.from("748000000000000001", "hex"));
+  const batch = engine.newWriteBatch();
+  for (let at = 0; at < 5000; at++) batch.put("default", dataKey(utf8(`u${at}`)), new Uint8Array(20));
+  await engine.write(batch, { sync: false });
+  const { worker, timers, sent } = workerOn(engine, {}, 2 ** 30);
+  worker.check(testRegion({ startKey, endKey: new Uint8Array() }), NOTHING);
+  timers.runAll();
+  assert.ok(sent[0]?.kind === "splitCheckDone" && sent[0].result.splitKeys.length > 0);
+  await engine.close();
+});
+
 function applied(writtenBytes: number, putKeys = 1): Parameters<SplitController["onApplied"]>[0] {
   const changes = {
     putKeys,
