@@ -111,8 +111,8 @@ async function run(context: CtlContext, from: string, flags: RestoreFlags): Prom
   const selection = keys && { keys, prefixes, keyspace: context.options.keyspace };
   const find: Run["find"] = async (otherwise) => {
     const place = placeOfFlags(from, flags);
-    const at = flags.at && (await timestampFor(context, place, flags.at, generation));
-    return restorePoint(place, at ?? otherwise, generation);
+    if (flags.at?.kind === "age") return pointAtAge(context, place, flags.at, generation);
+    return restorePoint(place, flags.at?.ts ?? otherwise, generation);
   };
   const path = context.dataPath();
   if (pdDataDir === undefined) {
@@ -131,24 +131,25 @@ async function run(context: CtlContext, from: string, flags: RestoreFlags): Prom
  * No PD of the backup is at hand. But if the clock of the restored generation was ahead, the present is at least its
  * end. If another generation ends even later, nothing tells which of the clocks is wrong.
  */
-async function timestampFor(
+async function pointAtAge(
   context: CtlContext,
   place: BackupLocation,
-  time: PointInTime,
-  wanted: number | undefined,
-): Promise<bigint> {
-  if (time.kind !== "age") return time.ts;
-  const ownTs = composeTs(BigInt(Date.now()), 0n);
+  age: PointInTime,
+  generation: number | undefined,
+): Promise<RestorePoint> {
   const { spans } = await overviewOf(await continuousAt(place), false);
+  // Afterwards, because the backup may still grow.
+  const ownTs = composeTs(BigInt(Date.now()), 0n);
   const newest = spans.toSorted((a, b) => Number(a.lastTs - b.lastTs)).at(-1);
-  if (newest === undefined || newest.lastTs <= ownTs) return timestampAt(time, ownTs);
+  if (newest === undefined || newest.lastTs <= ownTs) return restorePoint(place, timestampAt(age, ownTs), generation);
   const ahead = `the newest point in time, ${timeOf(newest.lastTs)}, is ahead of this machine's clock`;
-  if (newest.generation !== (wanted ?? spans.findLast(({ isBranch }) => !isBranch)?.generation)) {
-    const remedy = "give --at a date or a timestamp; `rutile ctl backup status` shows what each generation covers";
-    throw new ToolError(`${ahead}, and belongs to generation ${newest.generation}, so an age is ambiguous; ${remedy}`);
-  }
   context.note(`${ahead}; the age is counted back from that point`);
-  return timestampAt(time, newest.lastTs);
+  const point = await restorePoint(place, timestampAt(age, newest.lastTs), generation);
+  if (point.source?.generation === newest.generation) return point;
+  throw new ToolError(
+    `an age is ambiguous here, because ${ahead} and belongs to generation ${newest.generation}, which would not be ` +
+      "restored; give --at a date or a timestamp",
+  );
 }
 
 /** Returns the flags of ctl that name files, for the command that goes on. */

@@ -8,6 +8,8 @@ import { join } from "node:path";
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { sleep } from "../../../../src/base/timers/index.js";
+import { tsPhysical } from "../../../../src/format/codec/index.js";
 import { open } from "../../../../src/open/index.js";
 import { backedUp, done, pairsOf, reaches, refused, restored, spansOf } from "../../../support/backup/moments.js";
 import { Shop } from "../../../support/backup/shop.js";
@@ -75,18 +77,22 @@ test("an original that was only stopped takes its target back, and both are told
   await shop.with((db) => db.put("a", "1"));
   await done("--data-dir", laptop, "restore", shop.target);
   await shop.with((db) => db.put("a", "laptop"), laptop);
-  await shop.with((db) => db.put("a", "2"));
+  // An age has whole seconds.
+  await shop.with((db) => db.put("a", "2").then(() => sleep(1000)));
   assert.match(shop.warnings().join(), /takes its target back .* generation 2 becomes a branch/);
   await shop.with((db) => db.put("a", "laptop again"), laptop);
   assert.match(shop.warnings().join(), /generation 2, which is a branch/);
   assert.equal(await restored(shop.target), ["a=2"]);
+  const spans = await spansOf(shop.target);
+  const endMs = (number: number) => Number(tsPhysical(spans.findLast((it) => it.generation === number)?.last ?? 0n));
+  const age = `${Math.ceil((endMs(2) - endMs(1)) / 1000)}s`;
   // Only the branch shows how far this machine's clock is behind.
   const now = mock.method(Date, "now", () => 0);
   try {
-    assert.match(`${await restored(shop.target, "--generation", "2", "--at", "1ms")}`, /^a=laptop/);
+    assert.match(`${await restored(shop.target, "--generation", "2", "--at", "0s")}`, /^a=laptop/);
     // The branch's clock might as well be ahead.
-    const refusal = await refused("--data-dir", join(shop.folder, "aged"), "restore", shop.target, "--at", "1ms");
-    assert.match(refusal, /belongs to generation 2, so an age is ambiguous/);
+    const refusal = await refused("--data-dir", join(shop.folder, "aged"), "restore", shop.target, "--at", age);
+    assert.match(refusal, /an age is ambiguous .* belongs to generation 2/);
   } finally {
     now.mock.restore();
   }
