@@ -9,6 +9,8 @@ const TABLES = Uint8Array.of(0x74, 0x80);
 const META = 0x6d;
 const TYPE_PADDING = new Uint8Array(7);
 const GROUP_BYTES = 9;
+/** "x" and an id precede the keys of a keyspace. */
+const [TXN_KEYSPACE, KEYSPACE_BYTES] = [0x78, 4];
 
 /**
  * Returns a prefix of the user key under which only TiDB writes; undefined if the key is not TiDB's. `encoded` may
@@ -23,4 +25,10 @@ export function tidbPrefixOf(encoded: Uint8Array): Uint8Array | undefined {
     if (isTyped && isEncodedKey(key.subarray(1, end))) return key.subarray(0, end + TYPE_PADDING.length);
   }
   return undefined;
+}
+
+/** Returns whether a Region boundary lies among TiDB's keys, also those in a keyspace. */
+export function isTidbBoundary(encoded: Uint8Array): boolean {
+  const isInKeyspace = encoded[0] === TXN_KEYSPACE && startsWith(encoded.subarray(KEYSPACE_BYTES), TABLES);
+  return isInKeyspace || tidbPrefixOf(encoded) !== undefined;
 }

@@ -2,15 +2,12 @@
  * Which stores may give or take regions and leaders. A filter returns why not, in PD's words, which
  * serve as metric labels and as reasons. PURE. Source: pd pkg/schedule/filter/filters.go.
  */
-import { MIB } from "../../base/index.js";
 import {
-  balanceSize,
   isDisconnected,
   isLowSpace,
   isRemoved,
   isRemoving,
   labelValue,
-  type RegionInfo,
   type StoreInfo,
   silenceMs,
 } from "../core/index.js";
@@ -20,9 +17,6 @@ import type { LeaderStops } from "./leader_stops.js";
 import type { Probation } from "./probation.js";
 import type { RecentSplits } from "./recent_splits.js";
 import type { StoreLimits } from "./store_limit.js";
-
-/** The default of coprocessor.region-max-size. No smaller region is split for its space. */
-export const USUAL_REGION_MAX_MIB = 384;
 
 /** Why a store is not chosen. */
 export type Refusal =
@@ -105,15 +99,6 @@ export function regionTargetLasting({ cluster }: FilterContext, store: StoreInfo
   if (silenceMs(store, cluster.nowMs()) > config.maxStoreDownTimeMs) return "down";
   const { regionCount } = basic.storeLoad(store.meta.id);
   return isLowSpace(store.stats, regionCount, config.lowSpaceRatio) ? "low-space" : undefined;
-}
-
-/**
- * Returns whether a store lacks the space for a snapshot's file and its data. What `isLowSpace` leaves free is enough
- * only for a region of the usual size.
- */
-export function lacksRoomFor({ stats }: StoreInfo, region: RegionInfo): boolean {
-  const sizeMiB = balanceSize(region);
-  return sizeMiB > USUAL_REGION_MAX_MIB && stats !== undefined && Number(stats.available) < 2 * sizeMiB * MIB;
 }
 
 /** Returns why a region cannot be scattered to a store: limits and snapshots do not count. */

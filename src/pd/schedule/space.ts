@@ -4,20 +4,12 @@
  * Beyond PD: stores whose disks look alike are compared only by what they hold. Free space is measured at different
  * moments; on nearly full disks, and with several stores on one disk, that noise alone would move regions back and forth.
  */
-import { tidbPrefixOf } from "../../format/codec/index.js";
-import {
-  balanceSize,
-  type RegionInfo,
-  regionScore,
-  type StoreInfo,
-  type StoreStatus,
-  storeIds,
-} from "../core/index.js";
-import { type FilterContext, scatterTarget, USUAL_REGION_MAX_MIB } from "./filters.js";
+import { type RegionInfo, regionScore, type StoreInfo, type StoreStatus } from "../core/index.js";
+import { type FilterContext, scatterTarget } from "./filters.js";
 import { Influence } from "./influence.js";
+import { USUAL_REGION_MAX_MIB } from "./open_regions.js";
 import { fitsConstraints } from "./replica_constraints.js";
 
-const MERGED_SHARE = 0.75;
 /** Stores that differ by less than twice this share of the fuller one are not worth a split. */
 const EVEN_SHARE = 0.1;
 /**
@@ -67,18 +59,6 @@ export function shouldMove(whole: SpaceRound, source: StoreInfo, target: StoreIn
   // The Region would come back as soon as the disks differ a little more.
   if (!looksAlike(source, target, LIKE_SHARE / 2) && isFuller(target, source)) return false;
   return scoreOf(round, source, undefined, -1) > scoreOf(round, target, undefined, 1);
-}
-
-/** Returns how large a region gets before its store splits it, if all its stores leave that to PD; otherwise 0. */
-export function openRegionMaxMiB({ cluster }: FilterContext, { meta }: RegionInfo): number {
-  if (tidbPrefixOf(meta.startKey) !== undefined) return 0;
-  return Math.min(...storeIds(meta).map((id) => cluster.basic.getStore(id)?.stats?.openRegionMaxMiB ?? 0));
-}
-
-/** Returns whether two regions of `open()` together stay well below a split; undefined for other regions. */
-export function fitsOpenSize(context: FilterContext, one: RegionInfo, other: RegionInfo): boolean | undefined {
-  const maxMiB = Math.min(openRegionMaxMiB(context, one), openRegionMaxMiB(context, other));
-  return maxMiB === 0 ? undefined : balanceSize(one) + balanceSize(other) <= maxMiB * MERGED_SHARE;
 }
 
 /**

@@ -80,13 +80,18 @@ test("Regions merge on two hosts too, but not beyond a small size for open()", a
   assert.is(cluster.regions.size, 2);
 });
 
-test("a large Region is not copied to a store without room for it and its snapshot", async () => {
-  const cluster = await new TablesCluster(seed, 2000).begin("a");
-  cluster.others = { freeMiB: 3000 };
-  await cluster.add("b");
-  assert.is(await cluster.rest(), "A");
-  cluster.others = { freeMiB: 5000 };
-  assert.is(await cluster.rest(), "Ab");
+test("a store gets only Regions of which it has room for two, so larger ones are halved and stay so", async () => {
+  const cluster = await new TablesCluster(seed, 1500).begin("abc");
+  cluster.others = { freeMiB: 2900 };
+  cluster.onChange = ({ meta, sizeMiB }, before) =>
+    assert.ok(meta.peers.length <= before.peers.length || sizeMiB < 1450);
+  await cluster.remove(cluster.storesOn("c"), true);
+  await cluster.add("d");
+  assert.is(await cluster.rest(), "ABD");
+  await cluster.add("e");
+  await cluster.settle();
+  cluster.kill(cluster.storesOn("b")[0] as number);
+  await cluster.until(45 * MINUTE_MS, "three live replicas", () => cluster.isReplicated(3));
 });
 
 test("hot neighbours merge if one loop has room for both", async () => {

@@ -10,6 +10,7 @@ import { leaveJointOperator, splitRegionOperator } from "../create_operator.js";
 import type { HotRegions } from "../hot_regions.js";
 import { SplitTimes } from "../merge/split_times.js";
 import type { ScheduleMetrics } from "../metrics.js";
+import { isTooLarge } from "../open_regions.js";
 import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
 import { isHeldAtOneVoter } from "../replica_constraints.js";
@@ -24,6 +25,8 @@ import { SingleVoterChecker } from "./single_voter.js";
 
 /** What all reasons have that name a limit. */
 const LIMIT = /\blimit\b/;
+/** At a time. A store halves one region after the other. */
+const HALVINGS_MAX = 4;
 
 export class CheckerController {
   private readonly operators: OperatorController;
@@ -81,9 +84,21 @@ export class CheckerController {
     if (region.leader === undefined || this.operators.get(region.meta.id) !== undefined) return;
     this.repairs.forget(region.meta.id);
     this.merges.forget(region.meta.id);
-    const operator = checkJointState(this.context, region) ?? checkBorders(this.context, region) ?? this.repair(region);
+    const operator =
+      checkJointState(this.context, region) ??
+      checkBorders(this.context, region) ??
+      this.repair(region) ??
+      this.halve(region);
     if (operator === undefined) this.merge(region);
     else this.start(this.context, region, operator);
+  }
+
+  /** After the repairs, so that it delays none which another store can take. */
+  private halve(region: RegionInfo): Operator | undefined {
+    const { context } = this;
+    if (!isTooLarge(context, region) || this.operators.count("split") >= HALVINGS_MAX) return undefined;
+    const built = splitRegionOperator(context, region, [], { desc: "split-for-room", kind: "split" });
+    return reported(context, region, "split_checker", built);
   }
 
   private merge(region: RegionInfo): void {

@@ -9,15 +9,15 @@ import { MINUTE_MS, rethrowAssertion, toHex } from "../../../base/index.js";
 import { decodeBytesAt } from "../../../format/codec/index.js";
 import { isHealthy, isRemoving, type RegionInfo, storePeer } from "../../core/index.js";
 import type { ScheduleConfig } from "../config.js";
-import { regionTarget, USUAL_REGION_MAX_MIB } from "../filters.js";
+import { regionTarget } from "../filters.js";
 import type { HotRegions } from "../hot_regions.js";
 import { keptApart, MERGE_LABEL, neighboursOf } from "../merge/borders.js";
 import { mergeRegionsOperator } from "../merge/create.js";
 import type { SplitTimes } from "../merge/split_times.js";
+import { fitsOpenSize, USUAL_REGION_MAX_MIB } from "../open_regions.js";
 import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
 import { isReplicated } from "../replica_constraints.js";
-import { fitsOpenSize } from "../space.js";
 import type { CheckContext } from "./context.js";
 
 const NAME = "merge_checker";

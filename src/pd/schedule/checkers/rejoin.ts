@@ -8,12 +8,10 @@ import { balanceSize, type RegionInfo, storeIds } from "../../core/index.js";
 import { SCHEDULE_DEFAULTS } from "../config.js";
 import { neighboursOf } from "../merge/borders.js";
 import { mergeRegionsOperator } from "../merge/create.js";
+import { fitsOpenSize, MERGE_MARGIN, openRegionMaxMiB } from "../open_regions.js";
 import type { Operator } from "../operator.js";
-import { fitsOpenSize, isOwedElsewhere, openRegionMaxMiB } from "../space.js";
+import { isOwedElsewhere } from "../space.js";
 import { type MergeContext, unfit, whyApart } from "./merge.js";
-
-/** The result stays below this share of the imbalance that causes a split. */
-const SPACE_MARGIN = 0.75;
 
 /** Returns whether the load for which the two were split is still there. */
 function isSplitForLoad({ cluster, hot }: MergeContext, source: RegionInfo, target: RegionInfo): boolean {
@@ -47,7 +45,7 @@ export function checkRejoin(context: MergeContext, region: RegionInfo): Operator
     .sort((a, b) => balanceSize(a) - balanceSize(b));
   if (target === undefined || unfit(context, region, true) !== undefined) return undefined;
   const holders = storeIds(region.meta).flatMap((id) => basic.getStore(id) ?? []);
-  if (isOwedElsewhere(context, region, holders, SPACE_MARGIN)) return undefined;
+  if (isOwedElsewhere(context, region, holders, MERGE_MARGIN)) return undefined;
   const built = mergeRegionsOperator(context, region, target, { desc: "rejoin-region", kind: "merge" });
   return built.ok ? built.value : undefined;
 }

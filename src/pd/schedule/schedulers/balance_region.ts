@@ -14,11 +14,12 @@ import {
   type StoreInfo,
 } from "../../core/index.js";
 import { splitRegionOperator } from "../create_operator.js";
-import { regionSource, regionTarget, scatterTarget, USUAL_REGION_MAX_MIB } from "../filters.js";
+import { regionSource, regionTarget, scatterTarget } from "../filters.js";
 import { FLOWS } from "../hot_regions.js";
+import { isHalvable, USUAL_REGION_MAX_MIB } from "../open_regions.js";
 import type { Operator } from "../operator.js";
 import { fitsConstraints, isReplicated } from "../replica_constraints.js";
-import { isOwedElsewhere, openRegionMaxMiB, type SpaceRound, shouldMove } from "../space.js";
+import { isOwedElsewhere, type SpaceRound, shouldMove } from "../space.js";
 import { HotLoads } from "./hot_loads.js";
 import { isSettled, SAMPLE_REGIONS, type ScheduleContext, type Scheduler } from "./scheduler.js";
 
@@ -104,11 +105,11 @@ function isAtRest(context: ScheduleContext): boolean {
 /** Halves the smallest large region of which a part should move. That is the last resort: a split makes commits dearer. */
 function splitForSpace(context: ScheduleContext, source: StoreInfo): Operator | undefined {
   const { cluster } = context;
-  if (!cluster.config.enableTikvSplitRegion || !isAtRest(context)) return undefined;
+  if (!isAtRest(context)) return undefined;
   const [region] = ROLES.flatMap((role) =>
     cluster.basic.sampleRegions(source.meta.id, role, cluster.prng, SAMPLE_REGIONS),
   )
-    .filter((it) => balanceSize(it) > USUAL_REGION_MAX_MIB && openRegionMaxMiB(context, it) > 0)
+    .filter((it) => isHalvable(context, it))
     .filter((it) => mayMove(context, it, "leader") && isOwedElsewhere(context, it, [source]))
     .sort((a, b) => balanceSize(a) - balanceSize(b));
   const built = region && splitRegionOperator(context, region, [], { desc: "split-for-space", kind: "split" });

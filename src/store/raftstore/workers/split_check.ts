@@ -11,7 +11,7 @@
 
 import { err, type KeyRange, type MetricsRegistry, MIB, Scrape } from "../../../base/index.js";
 import type { Engine } from "../../../engine/index.js";
-import { dataRange, tidbPrefixOf } from "../../../format/codec/index.js";
+import { dataRange, isTidbBoundary } from "../../../format/codec/index.js";
 import { CLOSING, type Region, refusal, serverIsBusy } from "../../../format/region/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import { type Approximate, type Estimate, SAMPLE, type Sample, samplesOf } from "../split/approximate.js";
@@ -105,7 +105,7 @@ export class SplitCheckWorker {
   /** Checks whether the region should be split; answers with "splitCheckDone". */
   check(region: Region, counted: Approximate, basis: SizeBasis = "estimated", isMostlyDead = false): void {
     // One write of `ctl` must not change the sizes of TiDB's tables.
-    const openBytes = tidbPrefixOf(region.startKey) === undefined ? (this.deps.openMaxBytes?.() ?? 0) : 0;
+    const openBytes = isTidbBoundary(region.startKey) ? 0 : (this.deps.openMaxBytes?.() ?? 0);
     const usual = isMostlyDead ? forMostlyDead(this.options) : this.options;
     const options = openBytes > 0 ? halvingAt(openBytes, usual) : usual;
     this.enqueue({ region, counted, basis, options, request: undefined });
