@@ -18,6 +18,7 @@ export type SetName = (typeof SET_NAMES)[number];
 const SLOW = [
   "integration/",
   "interop/",
+  "sim/hosts/",
   ...["cli/data_", "rpc/ipc/", "engine/range_cache", "engine/external_storage/", "pd/schedule/shrink", "sim/"].map(
     (name) => `unit/${name}`,
   ),

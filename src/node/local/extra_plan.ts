@@ -72,7 +72,7 @@ export interface Beside {
   readonly first: Pick<TikvNode, "id" | "address" | "keyMode"> | undefined;
 }
 
-/** Returns why the cluster cannot take extra stores yet: any host may lead PD, and 0.8.0 would give each store a vote. */
+/** Returns why extra stores cannot join yet: any host may lead PD, and 0.8.0 would give each store a vote. */
 async function whyNotUpgraded({ advertisedAddress, clientTls }: OwnPd): Promise<string | undefined> {
   const pd = new PdClient({ endpoints: [advertisedAddress], tls: clientTls });
   const stores = await pd.getAllStores().finally(() => pd.close());

@@ -2,7 +2,7 @@
  * Compares how full stores are, for moves, splits and merges by size. PURE.
  *
  * Beyond PD: stores whose disks look alike are compared only by what they hold. Free space is measured at different
- * moments; on nearly full disks, and with several stores on one disk, that noise alone would move regions back and forth.
+ * moments; on nearly full disks, and with several stores on one disk, that noise would move regions back and forth.
  */
 import { type RegionInfo, regionScore, type StoreInfo, type StoreStatus } from "../core/index.js";
 import { type FilterContext, scatterTarget } from "./filters.js";

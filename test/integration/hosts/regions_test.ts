@@ -1,5 +1,5 @@
 /**
- * Three hosts whose Regions split and merge by themselves. The thresholds are so low that a shared machine reaches them.
+ * Three hosts whose Regions split and merge by themselves. The thresholds are low, to suit a shared machine.
  * @full
  * @timeout 600
  * @cluster

@@ -1,6 +1,6 @@
 /**
  * Rejoin checker: neighbours of `open()` that need not be apart merge, also if they are large or hot, because a commit
- * across Regions is dearer. They must be on the same stores, so such a merge copies nothing and changes no store's size.
+ * across Regions is dearer. They must be on the same stores, so a merge copies nothing and changes no store's size.
  * Each reason for a split keeps them apart, with a margin, so splits and merges do not undo each other. PURE.
  */
 import { isNextRange, onSameStores } from "../../../format/region/index.js";

@@ -102,7 +102,7 @@ function isAtRest(context: ScheduleContext): boolean {
   );
 }
 
-/** Halves the smallest large region of which a part should move. That is the last resort: a split makes commits dearer. */
+/** Halves the smallest large region of which a part should move. It comes last, as splits make commits dearer. */
 function splitForSpace(context: ScheduleContext, source: StoreInfo): Operator | undefined {
   const { cluster } = context;
   if (!isAtRest(context)) return undefined;

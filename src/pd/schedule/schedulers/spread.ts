@@ -1,6 +1,6 @@
 /**
- * Splits a region by load. A busy store offers keys that few calls span (src/store/storage/flow/load_watch.ts). If other
- * stores are idle, the region is cut into one part for each of them and one that stays, and they get the leaders. PURE.
+ * Splits a region by load. A busy store offers keys that few calls span (src/store/storage/flow/load_watch.ts). If
+ * other stores are idle, the region is cut into one part for each of them to lead, and one that stays. PURE.
  *
  * This ends when no store is busy or none is idle. checkers/rejoin.ts undoes it when the load has gone.
  */
@@ -93,7 +93,7 @@ export class LoadSpreader {
   }
 }
 
-/** Returns the idle stores that can lead a part, the idlest first: the followers, or else those that can take a copy. */
+/** Returns the idle stores that can lead a part, the idlest first: followers, or else those that take a copy. */
 function idleTakers(
   context: ScheduleContext,
   region: RegionInfo,

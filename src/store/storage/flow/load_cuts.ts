@@ -58,8 +58,8 @@ function spanning(
 }
 
 /**
- * Returns ascending cuts that little of the load and few of the commits span. Each divides the load in both halves of the time. So a
- * load that moves, such as that of ascending keys, has none: it would leave each new Region behind.
+ * Returns ascending cuts that little of the load and few of the commits span. Each divides the load in both halves of
+ * the time. So a load that moves, such as that of ascending keys, has none: it would leave each new Region behind.
  */
 export function cutsOf(samples: readonly CallSample[], limits: CutLimits): LoadCut[] {
   const some = (isWanted: (sample: CallSample) => boolean) => samples.filter(isWanted);

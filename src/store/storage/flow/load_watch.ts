@@ -79,7 +79,7 @@ export class LoadWatch {
     this.sinceMs = deps.clock.monotonicMs();
   }
 
-  /** Takes what KeyLoad.onRead takes. A scan counts at its start, and the gets of a batch one by one, as clients join them. */
+  /** Takes what KeyLoad.onRead takes. A scan counts at its start, and gets one by one, as clients join them. */
   onRead(command: string, count: number, bytes: number, keyAt: KeyAt): void {
     if (this.drawn === undefined || count === 0) return;
     const isEncoded = this.options.encodesRawKeys || !command.startsWith("raw");

@@ -1,4 +1,4 @@
-/** Which calls make a busy store offer a split. sim/gates/regions_test.ts has what PD then does. */
+/** Which calls make a busy store offer a split. sim/hosts/regions_test.ts has what PD then does. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { latin1, utf8 } from "../../../../../src/base/index.js";

@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MINUTE_MS } from "../../../src/base/index.js";
 import { seedOf } from "../../support/seeds.js";
-import { IDLE, TablesCluster, type Workload } from "../hosts/tables.js";
+import { IDLE, TablesCluster, type Workload } from "./tables.js";
 
 const seed = seedOf(1);
 const evenReads = (rate: number): Workload => ({ rate, draw: (random) => [random()] });
