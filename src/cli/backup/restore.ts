@@ -137,11 +137,13 @@ async function pointAtAge(
   age: PointInTime,
   generation: number | undefined,
 ): Promise<RestorePoint> {
+  const ownTs = (): bigint => composeTs(BigInt(Date.now()), 0n);
+  const askedTs = ownTs();
   const { spans } = await overviewOf(await continuousAt(place), false);
-  // Afterwards, because the backup may still grow.
-  const ownTs = composeTs(BigInt(Date.now()), 0n);
   const newest = spans.toSorted((a, b) => Number(a.lastTs - b.lastTs)).at(-1);
-  if (newest === undefined || newest.lastTs <= ownTs) return restorePoint(place, timestampAt(age, ownTs), generation);
+  // The clock is read again, because the backup may have grown during the survey.
+  if (newest === undefined || newest.lastTs <= ownTs())
+    return restorePoint(place, timestampAt(age, askedTs), generation);
   const ahead = `the newest point in time, ${timeOf(newest.lastTs)}, is ahead of this machine's clock`;
   context.note(`${ahead}; the age is counted back from that point`);
   const point = await restorePoint(place, timestampAt(age, newest.lastTs), generation);
