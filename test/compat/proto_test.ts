@@ -17,7 +17,7 @@ const OWN_PACKAGE = "rutilepb";
 const isOwn = (scope: string, number: number): boolean =>
   /^(kvrpcpb|cdcpb|pdpb|raft_cmdpb)\./.test(scope) && number >= 1001 && number <= 1099;
 /** The types of such fields. */
-const OWN_MESSAGES = ["kvrpcpb.ScanSum"];
+const OWN_MESSAGES = ["kvrpcpb.ScanSum", "pdpb.LoopLoad", "pdpb.LoadOffer", "pdpb.LoadCut"];
 const SETS = ["kvproto", "tipb", "etcd"] as const;
 
 function table(name: string): string[][] {

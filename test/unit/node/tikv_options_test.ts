@@ -18,8 +18,10 @@ function config(values: Readonly<Record<string, string | bigint>>): TikvConfig {
 }
 
 test("the defaults of the configuration are those of raftstore", () => {
-  assert.equal(replicationOptions(DEFAULTS), REPLICATION_DEFAULTS);
-  assert.equal(replicationOptions(config({})), REPLICATION_DEFAULTS);
+  // Those of raftstore are TiKV's, which has no size for open().
+  const expected = { ...REPLICATION_DEFAULTS, openRegionMaxSizeBytes: 2 ** 31 };
+  assert.equal(replicationOptions(DEFAULTS), expected);
+  assert.equal(replicationOptions(config({})), expected);
 });
 
 test("the defaults of the configuration are those of storage, server and transport", () => {

@@ -69,6 +69,7 @@ test("a leader does not hand over to a voter that applies a snapshot, and takes 
 test("a follower that has not applied its promotion takes over as soon as it has", async () => {
   const cluster = await oneVoter();
   assert.is(await cluster.propose({ kind: "changePeer", changes: [ADD_LEARNER] }), undefined);
+  await cluster.stepUntil("the leader knows that the learner has the log", () => pendingOf(cluster)?.length === 0);
   await cluster.caughtUp(cluster.store(2));
   const release = hold(cluster.store(2).live["apply"], "send");
   assert.is(await cluster.propose({ kind: "changePeer", changes: [PROMOTE] }), undefined);
