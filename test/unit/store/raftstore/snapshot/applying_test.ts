@@ -30,15 +30,19 @@ function pendingOf(cluster: SnapshotCluster): number[] | undefined {
   return pending?.map(({ storeId }) => storeId);
 }
 
-/** Adds store 2 as a learner, which acknowledges its snapshot and does not get to apply it. */
-async function stuckLearner(cluster: SnapshotCluster): Promise<() => void> {
-  const release = hold(cluster.store(2).live.snapshots, "apply");
-  assert.is(await cluster.propose({ kind: "changePeer", changes: [ADD_LEARNER] }), undefined);
+async function acknowledged(cluster: SnapshotCluster): Promise<void> {
   await cluster.stepUntil("the learner has acknowledged the whole log", () => {
     const status = cluster.store(1).peer()?.rawNode.status();
     if (status?.progress.length !== 2) return false;
     return status.progress.every(({ match }) => match === status.lastIndex);
   });
+}
+
+/** Adds store 2 as a learner, which acknowledges its snapshot and does not get to apply it. */
+async function stuckLearner(cluster: SnapshotCluster): Promise<() => void> {
+  const release = hold(cluster.store(2).live.snapshots, "apply");
+  assert.is(await cluster.propose({ kind: "changePeer", changes: [ADD_LEARNER] }), undefined);
+  await acknowledged(cluster);
   return release;
 }
 
@@ -69,8 +73,8 @@ test("a leader does not hand over to a voter that applies a snapshot, and takes 
 test("a follower that has not applied its promotion takes over as soon as it has", async () => {
   const cluster = await oneVoter();
   assert.is(await cluster.propose({ kind: "changePeer", changes: [ADD_LEARNER] }), undefined);
-  await cluster.stepUntil("the leader knows that the learner has the log", () => pendingOf(cluster)?.length === 0);
   await cluster.caughtUp(cluster.store(2));
+  await acknowledged(cluster);
   const release = hold(cluster.store(2).live["apply"], "send");
   assert.is(await cluster.propose({ kind: "changePeer", changes: [PROMOTE] }), undefined);
   await cluster.write({ b: "committed by both" });
