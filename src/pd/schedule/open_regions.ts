@@ -1,7 +1,7 @@
 /** The large regions of `open()`, whose stores leave the smaller splits to PD. PURE. */
 import { MIB } from "../../base/index.js";
 import { isTidbBoundary } from "../../format/codec/index.js";
-import { balanceSize, type RegionInfo, type StoreInfo, storeIds } from "../core/index.js";
+import { balanceSize, type Id, isRemoved, type RegionInfo, type StoreInfo, storeIds } from "../core/index.js";
 import { type FilterContext, scatterTarget } from "./filters.js";
 
 /** The default of coprocessor.region-max-size. PD splits no smaller region for its size. */
@@ -9,48 +9,47 @@ export const USUAL_REGION_MAX_MIB = 384;
 /** A merge stays below this share of each limit that would split its result. */
 export const MERGE_MARGIN = 0.75;
 
-/** Returns how large a region of `open()` gets before its store splits it; 0 for any other region. */
-export function openRegionMaxMiB({ cluster }: FilterContext, { meta }: RegionInfo): number {
-  // A store that this PD has never heard has no say.
-  const sizes = storeIds(meta).flatMap((id) => {
-    const stats = cluster.basic.getStore(id)?.stats;
-    return stats === undefined ? [] : (stats.openRegionMaxMiB ?? 0);
-  });
-  return sizes.length === 0 || isTidbBoundary(meta.startKey) ? 0 : Math.min(...sizes);
+/** Returns how large a region of `open()` gets before one of these stores splits it; 0 for any other region. */
+export function openRegionMaxMiB(
+  { cluster }: FilterContext,
+  { meta }: RegionInfo,
+  stores: readonly Id[] = storeIds(meta),
+): number {
+  const sizes = stores.map((id) => cluster.basic.getStore(id)?.stats?.openRegionMaxMiB ?? 0);
+  return isTidbBoundary(meta.startKey) ? 0 : Math.min(...sizes);
 }
 
-/** Returns whether PD may halve a region for its size. */
-export function isHalvable(context: FilterContext, region: RegionInfo, sizeMiB = balanceSize(region)): boolean {
-  const isLarge = sizeMiB > USUAL_REGION_MAX_MIB;
-  return isLarge && context.cluster.config.enableTikvSplitRegion && openRegionMaxMiB(context, region) > 0;
+/** Returns whether PD may halve a region for its size. Its leader has let it grow, whatever the other stores say. */
+export function isHalvable(context: FilterContext, region: RegionInfo): boolean {
+  if (balanceSize(region) <= USUAL_REGION_MAX_MIB || !context.cluster.config.enableTikvSplitRegion) return false;
+  return openRegionMaxMiB(context, region, [region.leader?.storeId ?? 0]) > 0;
 }
 
 /**
  * Returns whether a store lacks the space for a snapshot's file and its data. What `isLowSpace` leaves free is enough
- * only for a region of the usual size. This passes, because such a region is halved (`isTooLarge`).
+ * only for a region of the usual size.
  */
-export function lacksRoom(
-  context: FilterContext,
-  store: StoreInfo,
-  region: RegionInfo,
-  sizeMiB = balanceSize(region),
-): boolean {
-  return Number(store.stats?.available ?? Infinity) < 2 * sizeMiB * MIB && isHalvable(context, region, sizeMiB);
+export function lacksRoom({ stats }: StoreInfo, sizeMiB: number): boolean {
+  return sizeMiB > USUAL_REGION_MAX_MIB && Number(stats?.available ?? Infinity) < 2 * sizeMiB * MIB;
 }
 
-/** Returns whether a store could take a replica of the region but for its size. */
-export function isTooLarge(context: FilterContext, region: RegionInfo, sizeMiB = balanceSize(region)): boolean {
-  if (sizeMiB <= USUAL_REGION_MAX_MIB) return false;
+/** Returns whether a region should be halved, because a store that still takes replicas lacks room for it. */
+export function isTooLarge(context: FilterContext, region: RegionInfo): boolean {
+  if (!isHalvable(context, region)) return false;
   const holders = storeIds(region.meta);
   const others = context.cluster.basic.getStores().filter(({ meta }) => !holders.includes(meta.id));
-  return others.some((to) => lacksRoom(context, to, region, sizeMiB) && scatterTarget(context, to) === undefined);
+  return others.some((to) => lacksRoom(to, balanceSize(region)) && scatterTarget(context, to) === undefined);
 }
 
-/** Returns whether two regions of `open()` together stay well below a split; undefined for other regions. */
+/**
+ * Returns whether two regions of `open()` together stay well below a split; undefined for other regions. Every store
+ * needs room for the result, in whatever state it is now, or a change of that state would undo the merge.
+ */
 export function fitsOpenSize(context: FilterContext, one: RegionInfo, other: RegionInfo): boolean | undefined {
   const maxMiB = Math.min(openRegionMaxMiB(context, one), openRegionMaxMiB(context, other));
-  const sumMiB = balanceSize(one) + balanceSize(other);
   if (maxMiB === 0) return undefined;
-  const fitsStores = sumMiB <= USUAL_REGION_MAX_MIB || !isTooLarge(context, other, sumMiB / MERGE_MARGIN);
-  return sumMiB <= maxMiB * MERGE_MARGIN && fitsStores;
+  const sumMiB = balanceSize(one) + balanceSize(other);
+  const isTight = (store: StoreInfo): boolean => !isRemoved(store.meta) && lacksRoom(store, sumMiB / MERGE_MARGIN);
+  const hasRoom = sumMiB <= USUAL_REGION_MAX_MIB || !context.cluster.basic.getStores().some(isTight);
+  return hasRoom && sumMiB <= maxMiB * MERGE_MARGIN;
 }

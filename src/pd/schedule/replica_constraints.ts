@@ -1,6 +1,15 @@
 /** Where replicas and leaders may be, by placement rules or by `replication.*`. PURE. */
 import type { PeerInfo } from "../../format/region/index.js";
-import { distinctScore, type Id, type RegionInfo, type StoreInfo, storeIds, storePeer, voters } from "../core/index.js";
+import {
+  balanceSize,
+  distinctScore,
+  type Id,
+  type RegionInfo,
+  type StoreInfo,
+  storeIds,
+  storePeer,
+  voters,
+} from "../core/index.js";
 import { breaksIsolation, type FilterContext } from "./filters.js";
 import { hostAdmitsMove, isBarredFromRest } from "./hosts.js";
 import { lacksRoom } from "./open_regions.js";
@@ -39,7 +48,7 @@ export function constraintsBeside(
  * is placed as well there.
  */
 export function fitsConstraints(context: FilterContext, region: RegionInfo, from: StoreInfo, to: StoreInfo): boolean {
-  if (storePeer(region.meta, to.meta.id) !== undefined || lacksRoom(context, to, region)) return false;
+  if (storePeer(region.meta, to.meta.id) !== undefined || lacksRoom(to, balanceSize(region))) return false;
   const move = { from: from.meta.id, to: to.meta.id };
   if (!hostAdmitsMove(context.cluster, region.meta, storeIds(region.meta), move)) return false;
   const found = constraintsBeside(context, region, from.meta.id);

@@ -94,6 +94,17 @@ test("a store gets only Regions of which it has room for two, so larger ones are
   await cluster.until(45 * MINUTE_MS, "three live replicas", () => cluster.isReplicated(3));
 });
 
+test("halves stay apart while a small store goes in and out of low space", async () => {
+  const cluster = await new TablesCluster(seed, 1400).begin("a", 4);
+  cluster.others = { freeMiB: 1100 };
+  await cluster.add("bc");
+  for (const freeMiB of [900, 1100]) {
+    cluster.others = { freeMiB };
+    await cluster.settle();
+    assert.is(cluster.regions.size, 4);
+  }
+});
+
 test("hot neighbours merge if one loop has room for both", async () => {
   const cluster = await new TablesCluster(seed, 300).begin("abc", 3);
   cluster.workload = { rate: 500, draw: (random) => [random(), random()] };

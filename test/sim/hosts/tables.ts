@@ -129,7 +129,8 @@ export class TablesCluster extends HostsCluster {
     return {
       ...(freeMiB !== undefined && { capacity: BigInt(freeMiB + 100) << 20n, available: BigInt(freeMiB) << 20n }),
       flow: { keysRead: state.calls / HEARTBEAT_SECONDS, keysWritten: 0, bytesRead: 0, bytesWritten: 0 },
-      openRegionMaxMiB: this.openMaxMiB,
+      // An empty store has no data of open() yet.
+      openRegionMaxMiB: this.peerCounts().get(storeId) ? this.openMaxMiB : 0,
       loopLoad: state.watch.report(() => led.map(({ meta }) => meta)),
     };
   }

@@ -3,6 +3,7 @@
  * replica is the least useful. PURE. Source: pd pkg/schedule/checker/replica_strategy.go.
  */
 import {
+  balanceSize,
   differsAt,
   distinctScore,
   type Id,
@@ -109,15 +110,13 @@ function chooseStore(
   };
   const lasting = cluster.basic.getStores().filter((store) => {
     if (taken.has(store.meta.id) || refused(regionTargetLasting(context, store))) return false;
-    if (refused(refusalOf(store.meta.id))) return false;
+    if (refused(lacksRoom(store, balanceSize(region)) ? "low-space" : refusalOf(store.meta.id))) return false;
     if (breaksIsolation(place, others, store)) return !refused("isolation");
     return place.allows(store) || !refused("rule");
   });
   const labels = place.locationLabels;
   const isolated = best(lasting, (store) => distinctScore(labels, others, store));
-  const ready = isolated.filter(
-    (store) => !refused(lacksRoom(context, store, region) ? "low-space" : regionTarget(context, store)),
-  );
+  const ready = isolated.filter((store) => !refused(regionTarget(context, store)));
   const [chosen] = best(ready, (store) => -storeScore(context, store));
   if (chosen !== undefined) return { storeId: chosen.meta.id };
   return { storeId: undefined, reason: reasonOf(refusals), isPassing: lasting.length > 0 };
