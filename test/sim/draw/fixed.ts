@@ -98,6 +98,10 @@ export const NOT_DRAWN: Readonly<Record<string, readonly string[]>> = {
     "server.labels",
   ],
   "matters only to clusters of fewer stores than replicas, which --resize has": ["replication.avoid-two-voters"],
+  "acts on sizes and loads that only the model of hosts/tables.ts reaches": [
+    "coprocessor.open-region-max-size",
+    "split.*",
+  ],
   "belongs to the change feed, whose readers draw it from a random stream of their own": ["cdc.*"],
   "belongs to the files of backups, which threads write and read": ["backup.*", "import.*"],
   "times the rounds of GC, which --gc runs at random intervals": [
