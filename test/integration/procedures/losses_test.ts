@@ -58,9 +58,9 @@ procedure(
   [
     "Garbage collection",
     "read old versions for longer",
-    "keep everything from a timestamp on, for a backup",
-    "see how far GC is, and what holds it back",
-    "have another program lead GC, as TiDB does",
+    "keep everything since a timestamp, for a backup",
+    "see GC's progress, and what holds it back",
+    "let another program lead GC, like TiDB",
   ],
   async () => {
     const { client } = site.load;

@@ -59,7 +59,7 @@ procedure(["add a store"], async () => {
   await until("PD moves replicas to it", async () => (await site.share(added)).replicas > 0);
 });
 
-procedure(["cancel the removal of a store"], async () => {
+procedure(["cancel a store's removal"], async () => {
   // Otherwise the removal may be over before the next command.
   await set("schedule.replica-schedule-limit=0", "schedule.region-schedule-limit=0");
   await site.ctl("store", "delete", store(0).id);
@@ -83,7 +83,7 @@ procedure(["remove a store", "remove a store faster"], async () => {
   await site.replicated();
 });
 
-procedure(["change PD's configuration", "find out why a Region is not scheduled"], async () => {
+procedure(["change PD's configuration", "learn why a Region is not scheduled"], async () => {
   await set("replication.max-replicas=5");
   await site.pd.restart();
   await site.shows(/"replication.max-replicas","value":"?5/, "config");
@@ -175,7 +175,7 @@ procedure(
   },
 );
 
-procedure(["Disk space", "free the space of deleted data now"], async () => {
+procedure(["Disk space", "free deleted data's space now"], async () => {
   const { client } = site.load;
   const filesBytes = (): number => {
     const db = join(store(0).dir, "db");

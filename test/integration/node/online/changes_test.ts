@@ -78,6 +78,7 @@ test("values may be text, keys may have underscores, and defaults follow a chang
       "region-max-size": "96MiB",
       "region-split-keys": 640_000,
       "region-max-keys": 5_000_000,
+      "open-region-max-size": "0B",
       "batch-split-limit": 7,
     });
     assert.is(await shown(node, "pessimistic-txn.pipelined"), "false until restart");
