@@ -117,16 +117,14 @@ export function isGet(command: string): boolean {
 export class KeyLoad {
   /** Invariant: neither list is empty; its last window is the present one. */
   private readonly windows = { read: [new Window()], written: [new Window()] };
+  readonly watch: LoadWatch | undefined;
   private readonly startedMs: number;
   private cancel: () => void;
 
   constructor(private readonly deps: KeyLoadDeps) {
+    this.watch = deps.watch;
     this.startedMs = deps.clock.monotonicMs();
     this.cancel = deps.timers.after(WINDOW_MS, () => this.openWindow(), "poll");
-  }
-
-  get watch(): LoadWatch | undefined {
-    return this.deps.watch;
   }
 
   stop(): void {
