@@ -87,7 +87,8 @@ test("an original that was only stopped takes its target back, and both are told
   const endMs = (number: number) => Number(tsPhysical(spans.findLast((it) => it.generation === number)?.last ?? 0n));
   const age = `${Math.ceil((endMs(2) - endMs(1)) / 1000)}s`;
   // Only the branch shows how far this machine's clock is behind.
-  const now = mock.method(Date, "now", () => 0);
+  const slowMs = Date.now() - 3_600_000;
+  const now = mock.method(Date, "now", () => slowMs);
   try {
     assert.match(`${await restored(shop.target, "--generation", "2", "--at", "0s")}`, /^a=laptop/);
     // The branch's clock might as well be ahead.
