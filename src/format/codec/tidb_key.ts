@@ -1,5 +1,6 @@
 /** Tells TiDB's keys from those of other programs, which may begin with the same letters: "todo/1", "mail/1". */
 import { startsWith } from "../../base/index.js";
+import { keyspaceBytesOf } from "./api_version.js";
 import { isEncodedKey } from "./boundary.js";
 import { userKeyFrom } from "./key.js";
 
@@ -9,8 +10,6 @@ const TABLES = Uint8Array.of(0x74, 0x80);
 const META = 0x6d;
 const TYPE_PADDING = new Uint8Array(7);
 const GROUP_BYTES = 9;
-/** "x" and an id precede the keys of a keyspace. */
-const [TXN_KEYSPACE, KEYSPACE_BYTES] = [0x78, 4];
 
 /**
  * Returns a prefix of the user key under which only TiDB writes; undefined if the key is not TiDB's. `encoded` may
@@ -29,6 +28,5 @@ export function tidbPrefixOf(encoded: Uint8Array): Uint8Array | undefined {
 
 /** Returns whether a Region boundary lies among TiDB's keys, also those in a keyspace. */
 export function isTidbBoundary(encoded: Uint8Array): boolean {
-  const isInKeyspace = encoded[0] === TXN_KEYSPACE && startsWith(encoded.subarray(KEYSPACE_BYTES), TABLES);
-  return isInKeyspace || tidbPrefixOf(encoded) !== undefined;
+  return startsWith(encoded.subarray(keyspaceBytesOf(encoded)), TABLES) || tidbPrefixOf(encoded) !== undefined;
 }

@@ -6,7 +6,7 @@
  * over, so that the other one gets a chance.
  */
 import { MINUTE_MS, rethrowAssertion, toHex } from "../../../base/index.js";
-import { decodeBytesAt } from "../../../format/codec/index.js";
+import { decodeBytesAt, keyspaceBytesOf } from "../../../format/codec/index.js";
 import { isHealthy, isRemoving, type RegionInfo, storePeer } from "../../core/index.js";
 import type { ScheduleConfig } from "../config.js";
 import { regionTarget } from "../filters.js";
@@ -29,9 +29,7 @@ const REGION_SPLIT = { size: 256, keys: 2_560_000 };
 /** A target is at most so many times as large as stores let regions grow. Source: pd. */
 const TARGET_TIMES = 4;
 
-const [TABLE, TXN_KEYSPACE] = [0x74, 0x78]; // "t", "x"
-/** Before the keys of a keyspace: "x" and its id. */
-const KEYSPACE_BYTES = 4;
+const TABLE = 0x74; // "t"
 /** "t" and the id. */
 const TABLE_BYTES = 9;
 
@@ -201,7 +199,7 @@ function tableOf(regionKey: Uint8Array): string {
     // Raw keys without a keyspace are not encoded.
     return "";
   }
-  const at = key[0] === TXN_KEYSPACE ? KEYSPACE_BYTES : 0;
+  const at = keyspaceBytesOf(key);
   const isTable = key[at] === TABLE && key.length >= at + TABLE_BYTES;
   return isTable ? toHex(key.subarray(0, at + TABLE_BYTES)) : "";
 }

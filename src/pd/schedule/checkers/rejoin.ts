@@ -38,12 +38,13 @@ export function checkRejoin(context: MergeContext, region: RegionInfo): Operator
     (key) => config[key] === SCHEDULE_DEFAULTS[key],
   );
   if (!isDefault || openRegionMaxMiB(context, region) === 0 || !context.operators.allows("merge")) return undefined;
+  if (unfit(context, region, true) !== undefined) return undefined;
   const [target] = neighboursOf(context.cluster, region)
     .filter((it) => onSameStores(region.meta, it.meta) && fitsOpenSize(context, region, it) === true)
     .filter((it) => (unfit(context, it, true) ?? whyApart(context, region, it)) === undefined)
     .filter((it) => !isSplitForLoad(context, region, it) && hasRoom(context, region, it))
     .sort((a, b) => balanceSize(a) - balanceSize(b));
-  if (target === undefined || unfit(context, region, true) !== undefined) return undefined;
+  if (target === undefined) return undefined;
   const holders = storeIds(region.meta).flatMap((id) => basic.getStore(id) ?? []);
   if (isOwedElsewhere(context, region, holders, MERGE_MARGIN)) return undefined;
   const built = mergeRegionsOperator(context, region, target, { desc: "rejoin-region", kind: "merge" });

@@ -9,7 +9,7 @@ import { crc32 } from "node:zlib";
 import { type Clock, type Prng, rethrowAssertion, type Timers, toHex } from "../../../base/index.js";
 import { type BatchIndex, CF_PREFIX } from "../../../engine/index.js";
 import { decodeBytesAt } from "../../../format/codec/index.js";
-import type { LoadWatch } from "./load_watch.js";
+import { isGet, type LoadWatch } from "./load_watch.js";
 
 export const SAMPLES_MAX = 256;
 const WINDOW_MS = 60_000;
@@ -107,11 +107,6 @@ function accessOf(stored: Uint8Array, valueBytes = 0): Access {
     rethrowAssertion(error);
     return [stored.subarray(ENGINE_PREFIX_BYTES), bytes, isRange];
   }
-}
-
-/** Returns whether a read with this name of TiKV's asks for single keys. Any other read is a scan. */
-export function isGet(command: string): boolean {
-  return command.includes("get");
 }
 
 export class KeyLoad {

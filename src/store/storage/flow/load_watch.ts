@@ -36,6 +36,11 @@ export interface ReadKeys {
 /** The command of the gets that belong to a page of an index. */
 export const LOOKUP = "lookup_get";
 
+/** Returns whether a read with this name of TiKV's asks for single keys. Any other read is a scan. */
+export function isGet(command: string): boolean {
+  return command.includes("get");
+}
+
 /** A shorter time is left for the next report, because a burst is no reason for a split. */
 const WINDOW_MIN_MS = 5000;
 const MEAN_MS = 10 * MINUTE_MS;
@@ -89,7 +94,7 @@ export class LoadWatch {
     };
     if (command === LOOKUP) {
       this.note("read", count, bytes, () => Array.from({ length: count }, (_, index) => encodedAt(index)));
-    } else if (command.includes("get")) this.noteEach("read", count, bytes, encodedAt);
+    } else if (isGet(command)) this.noteEach("read", count, bytes, encodedAt);
     else this.note("read", count, bytes, () => [encodedAt(0)]);
   }
 
