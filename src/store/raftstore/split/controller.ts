@@ -185,6 +185,8 @@ export class SplitController {
     this.deletedBytes += source.deletedBytes;
     this.deletedKeys += source.deletedKeys;
     this.isCounted &&= source.isCounted;
+    // A follower knows only the puts that it has applied. With so low a sum, PD would merge further Regions into this.
+    this.known &&= source.known;
     this.grown = this.options.regionSplitCheckDiffBytes;
   }
 

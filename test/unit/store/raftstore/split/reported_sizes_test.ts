@@ -65,4 +65,16 @@ test("the parts of a split by size need no estimate, and those of another split 
   assert.equal([bySize.counted, bySize.isKnown, byClient.isKnown], [{ sizeBytes: 40, keys: 4 }, true, false]);
 });
 
+test("a Region is measured again after it has taken over one whose size this store did not know", () => {
+  const newController = () => new SplitController({ regionSplitCheckDiffBytes: MIB });
+  const [target, led, followed] = [newController(), newController(), newController()];
+  for (const it of [target, led]) it.onEstimated({ sizeBytes: 80, keys: 8 });
+  target.onMerged(led);
+  assert.equal([target.counted.sizeBytes, target.isKnown], [160, true]);
+  target.onMerged(followed);
+  assert.not.ok(target.isKnown);
+  target.onEstimated({ sizeBytes: 240, keys: 24 });
+  assert.is(target.counted.sizeBytes, 240);
+});
+
 test.run();
