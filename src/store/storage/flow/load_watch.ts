@@ -75,7 +75,7 @@ export class LoadWatch {
   /** Undefined unless the loop was busy at the last report. */
   private drawn: Record<CallKind, Reservoir> | undefined;
   private sinceMs: number;
-  private last: Omit<LoopLoad, "offer"> | undefined;
+  private last: LoopLoad | undefined;
 
   constructor(
     private readonly options: LoadWatchOptions,
@@ -118,14 +118,15 @@ export class LoadWatch {
     const { busyShare } = this.options;
     const tookMs = this.deps.clock.monotonicMs() - this.sinceMs;
     if (busyShare === 0) [this.drawn, this.last] = [undefined, undefined];
-    if (busyShare === 0 || tookMs < WINDOW_MIN_MS) return this.last && { ...this.last, offer: undefined };
+    // The offer is repeated too: PD keeps only the last heartbeat, and an idle scheduler looks every five seconds.
+    if (busyShare === 0 || tookMs < WINDOW_MIN_MS) return this.last;
     const pressure = this.deps.utilization() / busyShare;
     const before = this.last?.meanPressure ?? pressure;
-    this.last = { pressure, meanPressure: before + (pressure - before) * Math.min(1, tookMs / MEAN_MS) };
-    const offer = pressure >= 1 ? this.offerOf(led, tookMs) : undefined;
+    const meanPressure = before + (pressure - before) * Math.min(1, tookMs / MEAN_MS);
+    this.last = { pressure, meanPressure, offer: pressure >= 1 ? this.offerOf(led, tookMs) : undefined };
     this.sinceMs += tookMs;
     this.drawn = pressure >= 1 ? { read: new Reservoir(), commit: new Reservoir() } : undefined;
-    return { ...this.last, offer };
+    return this.last;
   }
 
   private noteEach(kind: CallKind, count: number, bytes: number, keyAt: KeyAt): void {

@@ -41,6 +41,19 @@ test("each cut is near the share of the load that it names, in the form of the k
   }
 });
 
+test("heartbeats repeat an offer until the next measurement", () => {
+  let busy: LoadWatch | undefined;
+  const report = reportAfter((watch) => {
+    busy = watch;
+    get(watch);
+  });
+  assert.ok(report?.offer);
+  assert.equal(
+    busy?.report(() => WHOLE),
+    report,
+  );
+});
+
 test("no cut is offered that pages of an index span, or commits with their reads", () => {
   const range = { start: keyFromRaw(utf8("a")), end: keyFromRaw(utf8("b")) };
   for (const call of [
