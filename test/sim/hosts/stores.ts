@@ -1,15 +1,17 @@
 /**
  * An operator who adds and removes hosts with several stores, and raises and lowers their number, under production's
- * scheduler on fake stores. PD's leader changes, and Regions split and merge, in the middle of all that.
+ * scheduler on fake stores. In the middle of all that, PD's leader changes, Regions split and merge, and whole hosts
+ * are lost.
  *
- * No host ever gets a second vote in a Region (fake_hosts.ts), every removal ends, and at rest each Region is on as
- * many hosts as it can be.
+ * No host ever gets a second vote in a Region (fake_hosts.ts), and every removal ends. At rest each Region is on as
+ * many hosts as it can be, and with three hosts it survives the loss of one.
  */
 import { HostsCluster } from "../../support/pd/fake_hosts.js";
 import { must } from "../backup/laws.js";
 
 const STEPS = 12;
 const HOSTS = [..."abcde"];
+const REPLICAS = 3;
 const STORES_MAX = 3;
 const PAUSE_MAX_MS = 20_000;
 
@@ -36,6 +38,19 @@ export async function liveWithStores(seed: number): Promise<void> {
     function removeHost() {
       return cluster.remove(present().length > 1 ? cluster.storesOn(prng.pick(present())) : [], true);
     },
+    async function loseHost() {
+      if (present().length < REPLICAS) return;
+      // Until then, a Region may have its only vote on that host.
+      await cluster.rest();
+      const host = prng.pick(present());
+      const lost = cluster.storesOn(host);
+      for (const id of lost) cluster.kill(id);
+      for (const region of cluster.regions.values()) {
+        const hasQuorum = region.hasQuorum((id) => cluster.isAlive(id));
+        must(hasQuorum, `seed ${seed}: region ${region.meta.id} has lost its quorum with host ${host}`);
+      }
+      await cluster.remove(lost, true);
+    },
     async function changePd() {
       cluster.restartPd();
       // A removal needs the report of each Region.
@@ -51,10 +66,10 @@ export async function liveWithStores(seed: number): Promise<void> {
     await prng.pick(acts)();
   }
   const shapes = await cluster.rest();
-  const wanted = Math.min(3, present().length);
+  const wanted = Math.min(REPLICAS, present().length);
   for (const shape of shapes.split(" ")) {
     const isApart = shape.length === wanted && new Set(shape.toUpperCase()).size === wanted;
     must(isApart, `seed ${seed}: on the hosts ${present()}, Regions rest at ${shapes}`);
-    must(wanted < 3 || shape === shape.toUpperCase(), `seed ${seed}: a replica has no vote in ${shapes}`);
+    must(wanted < REPLICAS || shape === shape.toUpperCase(), `seed ${seed}: a replica has no vote in ${shapes}`);
   }
 }
