@@ -12,6 +12,7 @@
  *     --expiry                          runs transactions on keys that expire, with GC
  *     --lose                            loses stores for good, and recovers
  *     --resize                          shrinks from three stores to one and grows back, again and again
+ *     --reshape                         lets a drawn cluster split Regions by load and for space, and rejoin them
  *     --feed                            runs transactions, with readers of the change feed
  *     --watch                           runs transactions, with users of watch; odd seeds have expiry
  *     --raw-watch                       runs API V2 with users of watch on raw keys, and --late

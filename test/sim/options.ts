@@ -8,6 +8,7 @@
 import { Prng } from "../../src/base/index.js";
 import type { RangeCacheLimits } from "../../src/engine/cache/limits.js";
 import type { FeedOptions } from "../../src/store/storage/options/feed.js";
+import type { Reshaping } from "./cluster/reshaping.js";
 import type { Drawn } from "./draw/draw.js";
 import type { WaitsPlan } from "./waits/draw.js";
 
@@ -46,7 +47,7 @@ export type Procedure = (typeof PROCEDURES)[number];
 export const SICKNESSES = ["lowDisk", "cutFromPd"] as const;
 export type Sickness = (typeof SICKNESSES)[number];
 
-export const ACTS = [...FAULT_KINDS, ...PROCEDURES, ...SICKNESSES] as const;
+export const ACTS = [...FAULT_KINDS, ...PROCEDURES, ...SICKNESSES, "smallDisk"] as const;
 export type Act = (typeof ACTS)[number];
 
 export interface NetworkWeights {
@@ -88,7 +89,7 @@ export interface SimOptions {
   /** Mean time between faults. */
   readonly faultMeanUs: number;
   /** Relative weights; 0 = never in this seed. */
-  readonly faults: Readonly<Record<FaultKind, number> & Partial<Record<Procedure | Sickness, number>>>;
+  readonly faults: Readonly<Record<FaultKind, number> & Partial<Record<Act, number>>>;
   /** Whether stores look for their ailments, which costs calls to PD. If not, they behave as those of version 0.7. */
   readonly sickens: boolean;
   /** Whether limits inside production code are tiny. */
@@ -109,6 +110,8 @@ export interface SimOptions {
   readonly disaster?: "lossless" | "lossy";
   /** Whether the operator shrinks the cluster to one store and lets it grow again; see nemesis/resize.ts. */
   readonly resizes?: boolean;
+  /** Set if stores and PD split Regions by load and for space, and rejoin them. */
+  readonly reshaping?: Reshaping;
   /** Largest deviation of a wall clock. */
   readonly skewMaxMs: number;
   /** The options of the change feed, in a run that has readers of it. */

@@ -1,6 +1,7 @@
 /**
  * The figures of a run; the bounds below which a run proves too little; the error of a failed run.
  */
+import type { ReshapeCounts } from "./cluster/reshaping.js";
 import type { FaultCounts } from "./nemesis/nemesis.js";
 import { ACTS } from "./options.js";
 
@@ -30,6 +31,8 @@ export interface SimReport {
   readonly splits: number;
   /** Regions that the nemesis had merged and that are gone. */
   readonly merges: number;
+  /** Of --reshape: the splits and merges that PD has ordered and seen done. */
+  readonly reshapes?: ReshapeCounts;
   readonly leaderChanges: number;
   readonly snapshots: number;
   readonly regions: number;
@@ -72,6 +75,7 @@ export function describeReport(report: SimReport): string {
     `acknowledged ${report.acknowledged} (${report.acknowledgedHottest} on one key)`,
     `open ${report.open} stale reads ${report.staleReads} on fast paths ${report.fastRequests}`,
     `regions ${report.regions} splits ${report.splits} merges ${report.merges}`,
+    ...(report.reshapes === undefined ? [] : [`reshapes ${JSON.stringify(report.reshapes)}`]),
     `leader changes ${report.leaderChanges} snapshots ${report.snapshots}`,
     ...(report.lateRequests === 0 ? [] : [`late requests ${report.lateRequests}`]),
     ...Object.entries(report.directCalls).map(([path, count]) => `${path} ${count}`),

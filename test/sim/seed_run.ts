@@ -19,6 +19,7 @@ export function parseFlags(args: readonly string[]) {
       expiry: { type: "boolean", default: false },
       lose: { type: "boolean", default: false },
       resize: { type: "boolean", default: false },
+      reshape: { type: "boolean", default: false },
       feed: { type: "boolean", default: false },
       watch: { type: "boolean", default: false },
       "raw-watch": { type: "boolean", default: false },
@@ -42,7 +43,7 @@ type Flags = ReturnType<typeof parseFlags>;
 export type SeedResult = (SimReport & { readonly poor: readonly string[] }) | SimFailure;
 
 export function kindOf(seed: bigint, flags: Flags): RunKind {
-  return flags.mixed ? workloadOf(seed) : flags;
+  return flags.mixed ? { ...workloadOf(seed), reshape: flags.reshape } : flags;
 }
 
 export async function runSeed(seed: bigint, flags: Flags): Promise<SeedResult> {

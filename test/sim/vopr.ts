@@ -10,6 +10,7 @@ import { CallsWorkload } from "./calls/workload.js";
 import { newCheckers, OneLeader, stuckReasons, zombieReasons } from "./checkers/index.js";
 import { SimCluster, type StoreKind } from "./cluster/cluster.js";
 import { sharedKernels } from "./cluster/kernels.js";
+import { checkReshapesEnd, countReshapes } from "./cluster/reshaping.js";
 import { SimStoreProcess } from "./cluster/store.js";
 import { allPeers, type Checker, CheckFailed, type ClusterView, isSameState, type PeerView } from "./cluster/view.js";
 import { describeCluster } from "./draw/draw.js";
@@ -206,6 +207,7 @@ export class Vopr {
     const isIdle = await this.runUntil(livenessMaxUs, () => this.workload.isIdle);
     if (!isIdle) throw new CheckFailed("liveness", "operations do not finish");
     await this.workload.readEverything(this.runUntil);
+    if (this.options.reshaping !== undefined) await checkReshapesEnd(this.cluster, this.runUntil);
     await this.rest();
     if (!this.options.isShort) await this.failLeaders();
     for (const checker of this.checkers) checker.atRest?.(this.cluster.view());
@@ -280,6 +282,7 @@ export class Vopr {
       clients: workload.clients,
       ...workload.counts(),
       ...cluster.counts(),
+      ...(options.reshaping && { reshapes: countReshapes(cluster.pds.flatMap((pd) => [...pd.scheduleMetrics])) }),
       lateRequests: cluster.lateRequests,
       directCalls: cluster.directCalls,
       leaderChanges: this.leaders.changes,

@@ -327,6 +327,7 @@ export class SimCluster implements FaultTarget, KvAccess {
       trace,
       logger: machineLogger(host.name, loop),
       replicas: options.replicas,
+      reshaping: options.reshaping,
       sendOrder: (order) => this.byId(Number(order.targetPeer.storeId))?.pdPort?.push(host, order),
       drawn: options.drawn && {
         settings: options.drawn.settings,

@@ -3,16 +3,7 @@
  * cluster, rules, scheduling, ids and storage, and its timestamps simply follow the machine's clock. In
  * a drawn cluster it is all of production's PD (../pd/process.ts).
  */
-import {
-  EMPTY_BYTES,
-  err,
-  LOGICAL_BITS,
-  type Logger,
-  MIB,
-  ok,
-  Prng,
-  rethrowAssertion,
-} from "../../../src/base/index.js";
+import { EMPTY_BYTES, err, LOGICAL_BITS, type Logger, ok, Prng, rethrowAssertion } from "../../../src/base/index.js";
 import type {
   MarksAnswer,
   MarksReport,
@@ -24,21 +15,13 @@ import type {
   StoreInfo,
   StoreStats,
 } from "../../../src/format/region/index.js";
-import {
-  type DownPeer,
-  isRemoved,
-  NODE_STATE,
-  type RegionInfo as PdRegion,
-  type Refusal,
-  STORE_STATE,
-  type StoreDescriptor,
-  type StoreStatus,
-} from "../../../src/pd/core/index.js";
+import { isRemoved, type RegionInfo as PdRegion, type Refusal } from "../../../src/pd/core/index.js";
 import {
   type AddressedOrder,
   type Built,
   type FilterContext,
   SCHEDULE_DEFAULTS,
+  type ScheduleMetrics,
 } from "../../../src/pd/schedule/index.js";
 import { RaftCluster } from "../../../src/pd/server/cluster.js";
 import { IdService } from "../../../src/pd/server/id.js";
@@ -50,67 +33,11 @@ import { SimDisk, SimEngine } from "../machine/disk.js";
 import type { SimHost } from "../machine/host.js";
 import { CLUSTER_ID, DrawnPd, type DrawnPdDeps, STORE_LIMITS } from "../pd/process.js";
 import type { SimTrace } from "../trace.js";
+import { reportToPd, statsToPd, storeToPd } from "./heartbeats.js";
+import type { Reshaping } from "./reshaping.js";
 
 const TICK_MS = 50;
 const DISK_WEIGHTS = { writeMeanUs: 50, syncMeanUs: 500 };
-
-function reportToPd(report: RegionReport): PdRegion {
-  const { region, leaderPeerId, downPeers = [], pendingPeers = [] } = report;
-  const down: DownPeer[] = downPeers.map(({ peer, downSeconds }) => ({
-    peer,
-    seconds: BigInt(downSeconds),
-  }));
-  return {
-    meta: region,
-    leader: region.peers.find((peer) => peer.id === leaderPeerId),
-    downPeers: down,
-    pendingPeers,
-    buckets: undefined,
-    stats: {
-      term: report.term,
-      approximateSizeMiB: BigInt(Math.max(1, Math.floor(report.approximateSize / MIB))),
-      approximateKeys: BigInt(report.approximateKeys),
-      bytesWritten: BigInt(report.bytesWritten),
-      bytesRead: BigInt(report.bytesRead),
-      keysWritten: BigInt(report.keysWritten),
-      keysRead: BigInt(report.keysRead),
-    },
-  };
-}
-
-function storeToPd(store: StoreInfo): StoreDescriptor {
-  return {
-    id: store.id,
-    address: store.address,
-    state: STORE_STATE.up,
-    labels: store.labels,
-    version: store.version,
-    peerAddress: "",
-    statusAddress: store.statusAddress,
-    gitHash: store.gitHash,
-    startTimestamp: BigInt(store.startTimestamp),
-    deployPath: store.deployPath,
-    lastHeartbeat: 0n,
-    physicallyDestroyed: false,
-    nodeState: NODE_STATE.preparing,
-  };
-}
-
-function statsToPd(stats: StoreStats): StoreStatus {
-  return {
-    capacity: BigInt(stats.capacity),
-    available: BigInt(stats.available),
-    usedSize: BigInt(stats.usedSize),
-    regionCount: stats.regionCount,
-    sendingSnapCount: 0,
-    receivingSnapCount: 0,
-    applyingSnapCount: 0,
-    isBusy: stats.isBusy,
-    isSteppingAside: stats.isSteppingAside === true,
-    slowScore: BigInt(stats.slowScore ?? 0),
-    startTime: stats.startTime,
-  };
-}
 
 export interface SimPdDeps {
   readonly host: SimHost;
@@ -122,6 +49,7 @@ export interface SimPdDeps {
   readonly sendOrder: (order: AddressedOrder) => void;
   /** Undefined in the plain cluster. */
   readonly drawn?: DrawnPdDeps | undefined;
+  readonly reshaping?: Reshaping | undefined;
 }
 
 /** One process of PD in the plain cluster. */
@@ -171,6 +99,8 @@ export class SimPd {
   private lastTs = 0n;
   /** Of the plain cluster. It survives crashes: it is not on the simulated disk. */
   gcSafePoint = 0n;
+  /** Of each term in which this PD has heard of a Region. */
+  readonly scheduleMetrics = new Set<ScheduleMetrics>();
 
   constructor(deps: SimPdDeps) {
     this.deps = deps;
@@ -334,13 +264,19 @@ export class SimPd {
   }
 
   async storeHeartbeat(stats: StoreStats): Promise<PdReply<void>> {
-    return answerOf(await this.running?.storeHeartbeat(stats.storeId, statsToPd(stats)));
+    return answerOf(await this.running?.storeHeartbeat(stats.storeId, statsToPd(stats, this.deps.reshaping)));
   }
 
   regionHeartbeat(report: RegionReport): void {
-    const region = reportToPd(report);
-    const store = region.leader && this.running?.basic.getStore(region.leader.storeId);
-    if (store !== undefined && !isRemoved(store.meta)) this.running?.regionHeartbeat(region);
+    const { running } = this;
+    const { host, reshaping } = this.deps;
+    const region = reportToPd(report, reshaping);
+    const store = region.leader && running?.basic.getStore(region.leader.storeId);
+    if (running === undefined || store === undefined || isRemoved(store.meta)) return;
+    if (running.regionHeartbeat(region).kind !== "ok" || reshaping === undefined) return;
+    const { hot, metrics } = running.coordinator;
+    hot.observe(region, report.interval.end - report.interval.start, host.monotonicMs());
+    this.scheduleMetrics.add(metrics);
   }
 
   async askBatchSplit(region: Region, count: number): Promise<PdReply<readonly SplitIds[]>> {

@@ -20,16 +20,17 @@ import { StoreClock } from "../../../src/store/server/index.js";
 import { isStatus, type Rpc, type Served } from "../../../src/store/server/rpc.js";
 import { TIKV_RPCS } from "../../../src/store/server/tikv_service.js";
 import { TXN_RPCS } from "../../../src/store/server/txn/service.js";
-import type { LeaderInfo } from "../../../src/store/storage/index.js";
+import { KeyLoad, type LeaderInfo, LoadWatch } from "../../../src/store/storage/index.js";
 import { RaftStorage } from "../../../src/store/storage/storage.js";
 import { testScheduler } from "../../support/time/scheduler.js";
+import type { SimDisk } from "../machine/disk.js";
 import type { SimOptions } from "../options.js";
 import type { KvReply, KvRequest } from "../workload/kv.js";
 import { serveKv } from "../workload/service.js";
 import { serverKernels, sharedKernels } from "./kernels.js";
 import { probeApplied, probePeers } from "./probe.js";
 import type { StoreEnv, StoreProcess } from "./process.js";
-import { simServerOptions, simStorageOptions, storeOptions } from "./store_options.js";
+import { simLoadWatchOptions, simServerOptions, simStorageOptions, storeOptions } from "./store_options.js";
 import { type FrameSink, StreamPort } from "./stream_port.js";
 import type { AppliedState, PeerView } from "./view.js";
 
@@ -39,6 +40,13 @@ const RPCS: ReadonlyMap<string, Rpc> = new Map([...TIKV_RPCS, ...TXN_RPCS].map((
 /** Capacity of the disk, bytes; a tenth of a percent of it is reserved. */
 const CAPACITY = 1_000_000_000_000;
 const FULL_AVAILABLE = 1_000;
+/** Neither the store nor PD takes this for low space, but a Region of some hundred MiB does not fit twice. */
+const SMALL = { capacity: 3_000_000_000, available: 1_200_000_000 };
+
+function spaceOf({ isFull, isLow, isSmall }: SimDisk): typeof SMALL {
+  if (isFull || isLow) return { capacity: CAPACITY, available: FULL_AVAILABLE };
+  return isSmall ? SMALL : { capacity: CAPACITY, available: CAPACITY };
+}
 
 /**
  * Returns the CFs in which replicas must be equal. With GC that is only the lock CF, because each
@@ -54,6 +62,8 @@ export class SimStoreProcess implements StoreProcess {
   storage: RaftStorage | undefined;
   private readonly env: StoreEnv;
   private store: Store | undefined;
+  /** Of clients, since the load was last measured. */
+  private requests = 0;
   private streams: StreamPort | undefined;
   private hooks: { readonly events: RaftEvents; readonly snapshots: SnapshotManager } | undefined;
 
@@ -84,6 +94,7 @@ export class SimStoreProcess implements StoreProcess {
     const { storage } = this;
     const entry = RPCS.get(method);
     assert(entry !== undefined, `${method} is served`);
+    this.requests++;
     if (storage === undefined) return;
     const finish = (served: Served): void => {
       if (!isStatus(served)) answer(served);
@@ -98,6 +109,7 @@ export class SimStoreProcess implements StoreProcess {
   }
 
   serveFrame(path: string, frame: Uint8Array, sink: FrameSink): void {
+    this.requests++;
     this.streams?.receive(path, frame, sink);
   }
 
@@ -141,6 +153,7 @@ export class SimStoreProcess implements StoreProcess {
     const { host, engine, pd, disk, prng, runner, snapDisk, logger, onFatal } = env;
     const port = enginePort(engine, onFatal);
     const scheduler = testScheduler(host, host, STEP_ITEMS);
+    const keyLoad = this.newKeyLoad();
     const store = await openStore(this.options(), {
       scheduler,
       port,
@@ -158,7 +171,8 @@ export class SimStoreProcess implements StoreProcess {
       },
       logger,
       metrics: NULL_METRICS,
-      statFs: () => ({ capacity: CAPACITY, available: disk.isFull || disk.isLow ? FULL_AVAILABLE : CAPACITY }),
+      statFs: () => spaceOf(disk),
+      loadWatch: keyLoad?.watch,
       onFatal,
       signal: new AbortController().signal,
     });
@@ -171,6 +185,7 @@ export class SimStoreProcess implements StoreProcess {
       router: store,
       scheduler,
       disk: store.disk,
+      keyLoad,
       pd,
       checkLeader: env.checkLeader,
       ...(env.deadlockTransport && { deadlockTransport: env.deadlockTransport }),
@@ -195,6 +210,22 @@ export class SimStoreProcess implements StoreProcess {
     }
     if (isTxn || drawn !== undefined) this.storage.start();
     store.startHeartbeats();
+  }
+
+  /** Virtual time knows no busy event loop, so the requests of clients stand for its work. */
+  private newKeyLoad(): KeyLoad | undefined {
+    const { host, options, prng } = this.env;
+    const { drawn, reshaping } = options;
+    if (drawn === undefined || reshaping === undefined) return undefined;
+    let sinceMs = host.monotonicMs();
+    const utilization = (): number => {
+      const nowMs = host.monotonicMs();
+      const perSecond = (1000 * this.requests) / (nowMs - sinceMs);
+      [sinceMs, this.requests] = [nowMs, 0];
+      return Math.min(1, perSecond / reshaping.loopRequests);
+    };
+    const watch = new LoadWatch(simLoadWatchOptions(drawn), { clock: host, prng, utilization });
+    return new KeyLoad({ clock: host, timers: host, prng, watch });
   }
 
   private contextOf(storage: RaftStorage) {

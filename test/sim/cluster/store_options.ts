@@ -5,7 +5,7 @@
 
 import { defaultsOf, TIKV_FIELDS, type TikvConfig } from "../../../src/base/config/index.js";
 import type { Prng } from "../../../src/base/index.js";
-import { raftstoreOptions, serverOptions, storageOptions } from "../../../src/node/tikv_options.js";
+import { loadWatchOptions, raftstoreOptions, serverOptions, storageOptions } from "../../../src/node/tikv_options.js";
 import { BATCH_CONFIG_DEFAULT } from "../../../src/store/batch/index.js";
 import {
   RAFTSTORE_DEFAULTS,
@@ -14,7 +14,7 @@ import {
 } from "../../../src/store/raftstore/index.js";
 import type { StoreOptions } from "../../../src/store/raftstore/store.js";
 import type { ServerOptions } from "../../../src/store/server/index.js";
-import { STORAGE_DEFAULTS, type StorageOptions } from "../../../src/store/storage/index.js";
+import { type LoadWatchOptions, STORAGE_DEFAULTS, type StorageOptions } from "../../../src/store/storage/index.js";
 import type { Drawn } from "../draw/draw.js";
 import type { SimOptions } from "../options.js";
 import { storeAddress } from "../options.js";
@@ -87,6 +87,10 @@ export function stepAsideMaxUs(options: SimOptions): number {
 
 export function simServerOptions(drawn: Drawn): ServerOptions {
   return serverOptions(configOf(drawn));
+}
+
+export function simLoadWatchOptions(drawn: Drawn): LoadWatchOptions {
+  return loadWatchOptions(configOf(drawn));
 }
 
 export function simStorageOptions({ drawn, feed, hasGc }: SimOptions): StorageOptions {

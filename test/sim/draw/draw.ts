@@ -4,6 +4,7 @@
  */
 import { assert, MIB, type Prng } from "../../../src/base/index.js";
 import type { ApiVersionName } from "../../../src/client/options/client.js";
+import { withReshaping } from "../cluster/reshaping.js";
 import { withFeed } from "../feed/options.js";
 import { withDisaster } from "../nemesis/disaster.js";
 import { forResizing } from "../nemesis/resize.js";
@@ -32,6 +33,7 @@ export interface RunKind {
   readonly expiry?: boolean;
   readonly lose?: boolean;
   readonly resize?: boolean;
+  readonly reshape?: boolean;
   readonly feed?: boolean;
   readonly watch?: boolean;
   readonly "raw-watch"?: boolean;
@@ -53,6 +55,7 @@ const FLAGS = [
   "expiry",
   "lose",
   "resize",
+  "reshape",
   "feed",
   "watch",
   "raw-watch",
@@ -91,12 +94,17 @@ const LONG_SUMS_EVERY = 101n;
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
   if (kind.waits === true) return waitsOptions(seed);
   if (kind.retries === true) return retriesOptions(seed);
+  const options = workloadOptions(seed, kind);
+  return kind.reshape === true ? withReshaping(options) : options;
+}
+
+function workloadOptions(seed: bigint, kind: RunKind): SimOptions {
   if (kind.link === true) {
-    const options = runOptions(seed, { ...kind, link: false });
+    const options = workloadOptions(seed, { ...kind, link: false });
     assert(options.drawn !== undefined, `the plain cluster serves no link: take a seed from ${DRAWN_FROM} on`);
     return { ...options, usesLink: true };
   }
-  if (kind.late === true) return { ...runOptions(seed, { ...kind, late: false }), deliversLate: true };
+  if (kind.late === true) return { ...workloadOptions(seed, { ...kind, late: false }), deliversLate: true };
   if (kind.once === true) {
     const plain = { ...optionsOf(seed), namesWrites: true, deliversLate: true };
     const modes = (["V1TTL", "V1", "V2"] as const).filter((_, at) => BigInt(at) === seed % 3n);
@@ -117,7 +125,7 @@ export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
     const options = drawCluster({ ...optionsOf(seed), ...own }, kind.lose === true, streamsOf(seed).cluster, [
       seed % 3n === 1n ? "V2" : "V1",
     ]);
-    return kind.sums && seed % LONG_SUMS_EVERY !== 0n ? shortRun(options) : options;
+    return kind.sums && !kind.reshape && seed % LONG_SUMS_EVERY !== 0n ? shortRun(options) : options;
   }
   if (kind.queues === true) {
     const own = { isTxn: true, hasQueues: true, deliversLate: true, hasGc: seed % 4n >= 2n };
@@ -137,14 +145,14 @@ export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
   if (kind.watch === true) {
     const expiry = kind.expiry === true || seed % 2n === 1n;
     return {
-      ...runOptions(seed, { ...kind, expiry, feed: true, watch: false }),
+      ...workloadOptions(seed, { ...kind, expiry, feed: true, watch: false }),
       watched: "txn",
     };
   }
   if (kind.feed === true) {
     // Such a run has transactions, and GC if its seed is odd.
     const gc = kind.gc === true || seed % 2n === 1n;
-    return withFeed(runOptions(seed, { ...kind, txn: true, gc, feed: false }));
+    return withFeed(workloadOptions(seed, { ...kind, txn: true, gc, feed: false }));
   }
   const { expiry = false, gc = false, lose = false, txn = false } = kind;
   const hasGc = gc || expiry;

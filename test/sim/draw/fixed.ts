@@ -98,7 +98,7 @@ export const NOT_DRAWN: Readonly<Record<string, readonly string[]>> = {
     "server.labels",
   ],
   "matters only to clusters of fewer stores than replicas, which --resize has": ["replication.avoid-two-voters"],
-  "acts on sizes and loads that only the model of hosts/tables.ts reaches": [
+  "acts on sizes and loads that only --reshape and the model of hosts/tables.ts reach": [
     "coprocessor.open-region-max-size",
     "split.*",
   ],

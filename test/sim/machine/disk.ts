@@ -34,6 +34,8 @@ export class SimDisk extends MemoryDisk {
   failNextSync = false;
   isFull = false;
   isLow = false;
+  /** Takes writes, but has no room for a large Region. */
+  isSmall = false;
   /** While the disk hangs: the syncs that wait for it. */
   private hung: (() => void)[] | undefined;
   private live = new MemoryTree();

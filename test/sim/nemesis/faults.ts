@@ -8,7 +8,7 @@ import {
   transferLeaderOperator,
 } from "../../../src/pd/schedule/index.js";
 import type { SimHost } from "../machine/host.js";
-import type { FaultKind, Sickness } from "../options.js";
+import type { Act, Procedure, Sickness } from "../options.js";
 import { SICKEN } from "./sickness.js";
 import type { FaultStore, FaultTarget } from "./target.js";
 
@@ -230,6 +230,16 @@ const diskFull: Fault = (target, prng) => {
   return { text: `disk of store ${store.storeId} is full`, end };
 };
 
+/** Lasts long enough for PD to hear of it, and to split and move Regions. */
+const smallDisk: Fault = (target, prng) => {
+  const { disk, storeId } = prng.pick(target.stores);
+  disk.isSmall = true;
+  const end = (): void => {
+    disk.isSmall = false;
+  };
+  return { text: `disk of store ${storeId} is small`, end, lengthUs: prng.range(5_000_000, 15_000_000) };
+};
+
 /** Lasts from too short for a store to step aside, which takes up to four liveness timeouts, to well beyond that. */
 function sickness(kind: Sickness): Fault {
   return (target, prng) => {
@@ -363,7 +373,7 @@ const pdLoss: Fault = (target, prng, lengthUs) => {
   return { text: "crash PD", end: () => pd.start() };
 };
 
-export const FAULTS: Readonly<Record<FaultKind | Sickness, Fault>> = {
+export const FAULTS: Readonly<Record<Exclude<Act, Procedure>, Fault>> = {
   crash,
   pause,
   pauseInTurn,
@@ -389,4 +399,5 @@ export const FAULTS: Readonly<Record<FaultKind | Sickness, Fault>> = {
   pauseNearTimeout,
   lowDisk: sickness("lowDisk"),
   cutFromPd: sickness("cutFromPd"),
+  smallDisk,
 };

@@ -2,7 +2,7 @@
 import type { Prng } from "../../../src/base/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimEvent, SimLoop } from "../machine/loop.js";
-import { ACTS, type Act, exponential, type FaultKind, lullUs, type Sickness, type SimOptions } from "../options.js";
+import { ACTS, type Act, exponential, type FaultKind, lullUs, type SimOptions } from "../options.js";
 import type { SimTrace } from "../trace.js";
 import { FAULTS } from "./faults.js";
 import { Operator } from "./operator.js";
@@ -19,7 +19,7 @@ interface Active {
   readonly event: SimEvent;
 }
 
-function isFault(kind: Act): kind is FaultKind | Sickness {
+function isFault(kind: Act): kind is keyof typeof FAULTS {
   return kind in FAULTS;
 }
 
