@@ -36,6 +36,11 @@ export interface ReadKeys {
 /** The command of the gets that belong to a page of an index. */
 export const LOOKUP = "lookup_get";
 
+/** Returns whether a read with this name of TiKV's asks for single keys. Any other read is a scan. */
+export function isGet(command: string): boolean {
+  return command.includes("get");
+}
+
 /** A shorter time is left for the next report, because a burst is no reason for a split. */
 const WINDOW_MIN_MS = 5000;
 const MEAN_MS = 10 * MINUTE_MS;
@@ -70,7 +75,7 @@ export class LoadWatch {
   /** Undefined unless the loop was busy at the last report. */
   private drawn: Record<CallKind, Reservoir> | undefined;
   private sinceMs: number;
-  private last: Omit<LoopLoad, "offer"> | undefined;
+  private last: LoopLoad | undefined;
 
   constructor(
     private readonly options: LoadWatchOptions,
@@ -89,7 +94,7 @@ export class LoadWatch {
     };
     if (command === LOOKUP) {
       this.note("read", count, bytes, () => Array.from({ length: count }, (_, index) => encodedAt(index)));
-    } else if (command.includes("get")) this.noteEach("read", count, bytes, encodedAt);
+    } else if (isGet(command)) this.noteEach("read", count, bytes, encodedAt);
     else this.note("read", count, bytes, () => [encodedAt(0)]);
   }
 
@@ -113,14 +118,15 @@ export class LoadWatch {
     const { busyShare } = this.options;
     const tookMs = this.deps.clock.monotonicMs() - this.sinceMs;
     if (busyShare === 0) [this.drawn, this.last] = [undefined, undefined];
-    if (busyShare === 0 || tookMs < WINDOW_MIN_MS) return this.last && { ...this.last, offer: undefined };
+    // The offer is repeated too: PD keeps only the last heartbeat, and an idle scheduler looks every five seconds.
+    if (busyShare === 0 || tookMs < WINDOW_MIN_MS) return this.last;
     const pressure = this.deps.utilization() / busyShare;
     const before = this.last?.meanPressure ?? pressure;
-    this.last = { pressure, meanPressure: before + (pressure - before) * Math.min(1, tookMs / MEAN_MS) };
-    const offer = pressure >= 1 ? this.offerOf(led, tookMs) : undefined;
+    const meanPressure = before + (pressure - before) * Math.min(1, tookMs / MEAN_MS);
+    this.last = { pressure, meanPressure, offer: pressure >= 1 ? this.offerOf(led, tookMs) : undefined };
     this.sinceMs += tookMs;
     this.drawn = pressure >= 1 ? { read: new Reservoir(), commit: new Reservoir() } : undefined;
-    return { ...this.last, offer };
+    return this.last;
   }
 
   private noteEach(kind: CallKind, count: number, bytes: number, keyAt: KeyAt): void {
