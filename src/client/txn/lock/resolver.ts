@@ -37,6 +37,8 @@ const PRIMARY_WAITS = { count: 4, mostMs: 16 };
 export class LockResolver {
   readonly #context: TxnClientContext;
   readonly #cache: StatusCache;
+  /** The transactions for whose locks a store scans a Region. One such scan for each reader would stall that store. */
+  readonly #sweeping = new Set<bigint>();
 
   constructor(context: TxnClientContext) {
     this.#context = context;
@@ -157,8 +159,11 @@ export class LockResolver {
     const [first] = locks as [LockView];
     if (first.isPessimistic) return this.#unlock(locks, op);
     const keys = locks.map(({ key }) => key);
+    const { startTs } = first;
     const isBig = locks.some(({ txnSize }) => txnSize >= BigInt(BIG_TXN_KEYS));
-    await this.#resolve(keys, first.startTs, status, op, isBig);
+    if (!isBig || this.#sweeping.has(startTs)) return this.#resolve(keys, startTs, status, op);
+    this.#sweeping.add(startTs);
+    await this.#resolve(keys, startTs, status, op, true).finally(() => this.#sweeping.delete(startTs));
   }
 
   /**

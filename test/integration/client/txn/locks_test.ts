@@ -124,6 +124,25 @@ test("a client that dies after the commit of the primary has committed: readers 
     assert.equal(values.map(text), ["new", "new"]);
   }));
 
+test("a crowd of readers has a Region scanned once for the locks of a large transaction", () =>
+  run(async ({ connect, cluster }) => {
+    await splitAt(cluster, "crowd/");
+    const keys = Array.from({ length: 40 }, (_, i) => `crowd/${i}`);
+    const wire = new Wire();
+    wire.before = (command) => {
+      if (command === "Commit" && wire.sent("Commit") > 1) wire.lost.add("Commit");
+    };
+    const txn = await (await connect(SHORT, wire)).begin(TWO_PHASE);
+    for (const key of ["crowd", ...keys]) await txn.put(key, "new");
+    await txn.commit();
+    const [seen, allRead] = [new Wire(), Promise.withResolvers<void>()];
+    seen.before = (command) => (command === "ResolveLock" ? allRead.promise : undefined);
+    const snapshot = await (await connect({}, seen)).snapshot();
+    for (const value of await Promise.all(keys.map((key) => snapshot.get(key)))) assert.is(text(value), "new");
+    assert.is(seen.of("ResolveLock").filter((it) => it.keys?.length === 0).length, 1);
+    allRead.resolve();
+  }));
+
 if (HAS_LINK)
   test("an async commit whose client dies is committed by the reader that meets its locks", () =>
     run(async ({ connect, cluster }) => {
