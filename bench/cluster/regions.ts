@@ -27,7 +27,7 @@ interface Outcome {
   readonly slowestMs: number;
 }
 
-/** Runs callers until `isDone`, or for `limitMs`. */
+/** Runs callers until `isDone`, or for `limitMs`. A busy PD may fail to answer it. */
 async function until(
   isDone: () => Promise<boolean>,
   limitMs: number,
@@ -44,7 +44,7 @@ async function until(
     }
   };
   const watcher = async (): Promise<void> => {
-    for (; !done && performance.now() - beganMs < limitMs; await sleep(500)) done = await isDone();
+    for (; !done && performance.now() - beganMs < limitMs; await sleep(500)) done = await isDone().catch(() => false);
     runs = false;
   };
   await Promise.all([watcher(), ...Array.from({ length: callers }, caller)]);
