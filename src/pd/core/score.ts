@@ -2,7 +2,7 @@
  * Scores by which stores are balanced. PURE. Sizes of regions in MiB, of disks in GiB.
  * Source: pd pkg/core/store.go regionScoreV2.
  */
-import { GIB } from "../../base/index.js";
+import { GIB, MIB } from "../../base/index.js";
 import type { StoreStatus } from "./store_info.js";
 
 /** Weight of a full disk against an empty one. Source: pd regionScoreV2, K. */
@@ -46,7 +46,7 @@ export function regionScore(
 function scoreOf(stats: StoreStatus | undefined, sizeMiB: number, deltaMiB: number, lowSpaceRatio: number): number {
   const size = sizeMiB + deltaMiB < 0 ? sizeMiB : sizeMiB + deltaMiB;
   const capacity = Number(stats?.capacity ?? 0n) / GIB;
-  const available = availableAfter(stats, capacity, sizeMiB, deltaMiB);
+  const available = availableAfter(stats, sizeMiB, deltaMiB);
   if (capacity < 1 || available >= capacity) return size;
   const free = Math.max(FREE_MIN_GIB, capacity * (1 - lowSpaceRatio));
   if (available > free) {
@@ -58,15 +58,13 @@ function scoreOf(stats: StoreStatus | undefined, sizeMiB: number, deltaMiB: numb
 }
 
 /**
- * Returns the free GiB after a change by `deltaMiB`. An estimate that at least halves or doubles
- * the used space is ignored.
+ * Returns the free GiB after a change by `deltaMiB`, at the store's own ratio of disk space to size. PD ignores one
+ * that at least halves or doubles the used space, so a large region would move back and forth. Here it counts in full.
  */
-function availableAfter(stats: StoreStatus | undefined, capacity: number, sizeMiB: number, deltaMiB: number): number {
+function availableAfter(stats: StoreStatus | undefined, sizeMiB: number, deltaMiB: number): number {
   const available = Number(stats?.available ?? 0n) / GIB;
-  if (sizeMiB === 0) return available;
   const used = Number(stats?.usedSize ?? 0n) / GIB;
   const scaled = used + (used * deltaMiB) / sizeMiB;
-  const usedAfter = scaled > used / 2 && scaled < used * 2 ? scaled : used;
-  const after = available + used - usedAfter;
-  return after > 0 && after < capacity ? after : available;
+  const change = scaled > used / 2 && scaled < used * 2 ? scaled - used : Math.max(-used, (deltaMiB * MIB) / GIB);
+  return Math.max(0, available - change);
 }

@@ -16,6 +16,7 @@ import type { ScheduleConfig } from "./config.js";
 import type { LeaderStops } from "./leader_stops.js";
 import type { Probation } from "./probation.js";
 import type { RecentSplits } from "./recent_splits.js";
+import type { Arrivals } from "./room.js";
 import type { StoreLimits } from "./store_limit.js";
 
 /** Why a store is not chosen. */
@@ -39,6 +40,7 @@ export type Refusal =
 /** What filters need. */
 export interface FilterContext {
   readonly cluster: ScheduleCluster;
+  readonly arrivals: Arrivals;
   readonly limits: StoreLimits;
   readonly probation: Probation;
   readonly splits: RecentSplits;

@@ -1,11 +1,9 @@
 /** The large regions of `open()`, whose stores leave the smaller splits to PD. PURE. */
-import { MIB } from "../../base/index.js";
 import { isTidbBoundary } from "../../format/codec/index.js";
 import { balanceSize, type Id, isRemoved, type RegionInfo, type StoreInfo, storeIds } from "../core/index.js";
 import { type FilterContext, scatterTarget } from "./filters.js";
+import { lacksRoom, USUAL_REGION_MAX_MIB } from "./room.js";
 
-/** The default of coprocessor.region-max-size. PD splits no smaller region for its size. */
-export const USUAL_REGION_MAX_MIB = 384;
 /** A merge stays below this share of each limit that would split its result. */
 export const MERGE_MARGIN = 0.75;
 
@@ -25,20 +23,12 @@ export function isHalvable(context: FilterContext, region: RegionInfo): boolean 
   return openRegionMaxMiB(context, region, [region.leader?.storeId ?? 0]) > 0;
 }
 
-/**
- * Returns whether a store lacks the space for a snapshot's file and its data. What `isLowSpace` leaves free is enough
- * only for a region of the usual size.
- */
-export function lacksRoom({ stats }: StoreInfo, sizeMiB: number): boolean {
-  return sizeMiB > USUAL_REGION_MAX_MIB && Number(stats?.available ?? Infinity) < 2 * sizeMiB * MIB;
-}
-
 /** Returns whether a region should be halved, because a store that still takes replicas lacks room for it. */
 export function isTooLarge(context: FilterContext, region: RegionInfo): boolean {
   if (!isHalvable(context, region)) return false;
-  const holders = storeIds(region.meta);
-  const others = context.cluster.basic.getStores().filter(({ meta }) => !holders.includes(meta.id));
-  return others.some((to) => lacksRoom(to, balanceSize(region)) && scatterTarget(context, to) === undefined);
+  // A store that holds the region needs a snapshot too if it falls behind.
+  const stores = context.cluster.basic.getStores();
+  return stores.some((to) => lacksRoom(to, balanceSize(region)) && scatterTarget(context, to) === undefined);
 }
 
 /**

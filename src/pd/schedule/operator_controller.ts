@@ -17,6 +17,7 @@ import { OperatorRecords } from "./operator_records.js";
 import { type OrderSink, orderFor } from "./order.js";
 import { Probation } from "./probation.js";
 import { RecentSplits } from "./recent_splits.js";
+import { Arrivals } from "./room.js";
 import { type OpStep, stepOrder, stepProblem } from "./steps.js";
 import { StoreLimits } from "./store_limit.js";
 
@@ -54,6 +55,7 @@ export class OperatorController {
     this.limits = new StoreLimits(() => cluster.config);
     this.context = {
       cluster,
+      arrivals: new Arrivals(),
       limits: this.limits,
       probation: new Probation(cluster),
       splits: new RecentSplits(),
@@ -140,6 +142,7 @@ export class OperatorController {
       if (!one.start(nowMs)) return this.refuse(one, "expired", one.reason);
     }
     this.limits.take(influence, nowMs);
+    this.context.arrivals.note(operator, influence, this.cluster.basic);
     for (const one of all) this.begin(one);
     for (const region of regions) this.dispatch(region);
     return undefined;

@@ -1,18 +1,8 @@
 /** Where replicas and leaders may be, by placement rules or by `replication.*`. PURE. */
 import type { PeerInfo } from "../../format/region/index.js";
-import {
-  balanceSize,
-  distinctScore,
-  type Id,
-  type RegionInfo,
-  type StoreInfo,
-  storeIds,
-  storePeer,
-  voters,
-} from "../core/index.js";
+import { distinctScore, type Id, type RegionInfo, type StoreInfo, storeIds, storePeer, voters } from "../core/index.js";
 import { breaksIsolation, type FilterContext } from "./filters.js";
 import { hostAdmitsMove, isBarredFromRest } from "./hosts.js";
-import { lacksRoom } from "./open_regions.js";
 import { fitRegion, isPlaced, type ReplicaRule, ruleAllows, rulesFor } from "./placement.js";
 
 /** What the stores of some replicas must be like. */
@@ -48,7 +38,7 @@ export function constraintsBeside(
  * is placed as well there.
  */
 export function fitsConstraints(context: FilterContext, region: RegionInfo, from: StoreInfo, to: StoreInfo): boolean {
-  if (storePeer(region.meta, to.meta.id) !== undefined || lacksRoom(to, balanceSize(region))) return false;
+  if (storePeer(region.meta, to.meta.id) !== undefined || context.arrivals.leaveNoRoom(to, region)) return false;
   const move = { from: from.meta.id, to: to.meta.id };
   if (!hostAdmitsMove(context.cluster, region.meta, storeIds(region.meta), move)) return false;
   const found = constraintsBeside(context, region, from.meta.id);

@@ -7,8 +7,8 @@
 import { type RegionInfo, regionScore, type StoreInfo, type StoreStatus } from "../core/index.js";
 import { type FilterContext, scatterTarget } from "./filters.js";
 import { Influence } from "./influence.js";
-import { USUAL_REGION_MAX_MIB } from "./open_regions.js";
 import { fitsConstraints } from "./replica_constraints.js";
+import { USUAL_REGION_MAX_MIB } from "./room.js";
 
 /** Stores that differ by less than twice this share of the fuller one are not worth a split. */
 const EVEN_SHARE = 0.1;

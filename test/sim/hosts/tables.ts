@@ -2,6 +2,7 @@
  * A cluster of `open()` whose data and calls lie along the keys, with production's scheduler and load watches on fake
  * stores. So a split divides size and load as it would in a real one.
  */
+import { setImmediate } from "node:timers/promises";
 import { MINUTE_MS } from "../../../src/base/index.js";
 import { keyFromRaw, keyToRaw } from "../../../src/format/codec/index.js";
 import type { StoreStatus } from "../../../src/pd/core/index.js";
@@ -48,6 +49,8 @@ export class TablesCluster extends HostsCluster {
   openMaxMiB = OPEN_MAX_MIB;
   /** Of all stores but the first: how many times faster they are, and their free space. */
   others: { readonly speed?: number; readonly freeMiB?: number } = {};
+  /** The capacity of each store's disk, which its replicas fill. */
+  disksMiB: readonly number[] = [];
   private readonly watches = new Map<number, { readonly watch: LoadWatch; nowMs: number; calls: number }>();
 
   constructor(
@@ -128,11 +131,25 @@ export class TablesCluster extends HostsCluster {
     const { freeMiB } = this.traitsOf(storeId);
     return {
       ...(freeMiB !== undefined && { capacity: BigInt(freeMiB + 100) << 20n, available: BigInt(freeMiB) << 20n }),
+      ...this.diskOf(storeId),
       flow: { keysRead: state.calls / HEARTBEAT_SECONDS, keysWritten: 0, bytesRead: 0, bytesWritten: 0 },
       // An empty store has no data of open() yet.
       openRegionMaxMiB: this.peerCounts().get(storeId) ? this.openMaxMiB : 0,
       loopLoad: state.watch.report(() => led.map(({ meta }) => meta)),
     };
+  }
+
+  private diskOf(storeId: number): Partial<StoreStatus> {
+    const at = [...this.stores.keys()].indexOf(storeId);
+    const [capacity, used] = [this.disksMiB[at], (this.sizes[at] ?? 0) + 20];
+    const bytes = (mib: number): bigint => BigInt(Math.max(0, mib)) << 20n;
+    return capacity ? { capacity: bytes(capacity), usedSize: bytes(used), available: bytes(capacity - used) } : {};
+  }
+
+  /** PD's splits take several turns of the event loop, and would otherwise pile up. */
+  override async run(ms: number): Promise<void> {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs; await setImmediate())
+      await super.run(Math.min(2000, endMs - this.nowMs));
   }
 
   private traitsOf(storeId: number): TablesCluster["others"] {

@@ -14,10 +14,11 @@ import type { HotRegions } from "../hot_regions.js";
 import { keptApart, MERGE_LABEL, neighboursOf } from "../merge/borders.js";
 import { mergeRegionsOperator } from "../merge/create.js";
 import type { SplitTimes } from "../merge/split_times.js";
-import { fitsOpenSize, USUAL_REGION_MAX_MIB } from "../open_regions.js";
+import { fitsOpenSize } from "../open_regions.js";
 import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
 import { isReplicated } from "../replica_constraints.js";
+import { USUAL_REGION_MAX_MIB } from "../room.js";
 import type { CheckContext } from "./context.js";
 
 const NAME = "merge_checker";

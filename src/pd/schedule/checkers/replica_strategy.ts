@@ -21,8 +21,8 @@ import {
   regionTargetLasting,
 } from "../filters.js";
 import { sharesHost, sharesMachine } from "../hosts.js";
-import { lacksRoom } from "../open_regions.js";
 import { constraintsBeside, type ReplicaConstraints } from "../replica_constraints.js";
+import { lacksRoom } from "../room.js";
 import { checkHeard } from "../steps.js";
 
 /** A store, or why none can be chosen. */
@@ -116,7 +116,9 @@ function chooseStore(
   });
   const labels = place.locationLabels;
   const isolated = best(lasting, (store) => distinctScore(labels, others, store));
-  const ready = isolated.filter((store) => !refused(regionTarget(context, store)));
+  const ready = isolated.filter(
+    (store) => !refused(context.arrivals.leaveNoRoom(store, region) ? "low-space" : regionTarget(context, store)),
+  );
   const [chosen] = best(ready, (store) => -storeScore(context, store));
   if (chosen !== undefined) return { storeId: chosen.meta.id };
   return { storeId: undefined, reason: reasonOf(refusals), isPassing: lasting.length > 0 };

@@ -16,9 +16,10 @@ import {
 import { splitRegionOperator } from "../create_operator.js";
 import { regionSource, regionTarget, scatterTarget } from "../filters.js";
 import { FLOWS } from "../hot_regions.js";
-import { isHalvable, USUAL_REGION_MAX_MIB } from "../open_regions.js";
+import { isHalvable } from "../open_regions.js";
 import type { Operator } from "../operator.js";
 import { fitsConstraints, isReplicated } from "../replica_constraints.js";
+import { USUAL_REGION_MAX_MIB } from "../room.js";
 import { isOwedElsewhere, type SpaceRound, shouldMove } from "../space.js";
 import { HotLoads } from "./hot_loads.js";
 import { isSettled, SAMPLE_REGIONS, type ScheduleContext, type Scheduler } from "./scheduler.js";
