@@ -10,6 +10,7 @@
  *   01 04                        GC safe point, ours    01 02 id 05         region before a snapshot, ours
  *   01 05                        memory for PD, ours    01 06 00, 01 06 01  marks of a bulk load, ours; never stored
  *   01 07                        end of a GC pass, ours
+ *   01 09 to 01 0d               further records of ours; see the constants
  */
 import { concatBytes, type KeyRange, TWO_32 } from "../../base/index.js";
 import { codecError } from "./error.js";
