@@ -29,6 +29,7 @@ export interface Bug {
     | "serializable"
     | "sums"
     | "locks"
+    | "lanes"
     | "waits"
     | "retries"
     | "once"

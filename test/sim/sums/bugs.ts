@@ -68,7 +68,7 @@ export const SUM_BUGS: readonly Bug[] = [
     name: "round_shares_timestamp",
     what: "the commits of a round get the same timestamp",
     file: ROUNDS,
-    edits: [{ find: "firstTs + BigInt(i)", replace: "firstTs" }],
+    edits: [{ find: "takenTs = lastOf(call, commitTs);", replace: "" }],
     ...OVER_LINK,
   },
   {
