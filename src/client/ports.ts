@@ -60,8 +60,6 @@ export interface ClientTime extends BackoffDeps {
   after(delayMs: number, callback: () => void, isUpkeep?: boolean): () => void;
   /** See Clock.suspendedMs. Without this method, locks and jobs do not detect a suspension. */
   suspendedMs?(): number;
-  /** As `nowMs`, but it stands still until all pending microtasks have run. So it measures only waits. */
-  taskMs?(): number;
   /** Returns the milliseconds since 1970. Without this method, jobs use only PD's time. */
   wallMs?(): number;
   /**

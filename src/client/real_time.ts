@@ -3,17 +3,8 @@ import { randomBytes } from "node:crypto";
 import { callAfter, monotonicMs, offAbort, onAbort, startTimer, suspendedMs } from "../base/timers/index.js";
 import type { ClientTime } from "./ports.js";
 
-/** A test's fake timers may replace it later. */
-const { nextTick } = process;
-let taskBeganMs: number | undefined;
-
 export const REAL_TIME: ClientTime = {
   nowMs: () => monotonicMs(),
-  taskMs: () => {
-    if (taskBeganMs === undefined) nextTick(() => (taskBeganMs = undefined));
-    taskBeganMs ??= monotonicMs();
-    return taskBeganMs;
-  },
   suspendedMs,
   wallMs: Date.now,
   random: Math.random,

@@ -24,7 +24,6 @@
  *     --late                            delivers some requests after their repeats were answered
  *     --link                            adds direct calls to a run whose cluster is drawn
  *     --locks                           runs users of lock(), and --late; odd seeds have GC
- *     --lanes                           runs crowds whose retries share commits (lanes/README.md)
  *     --waits                           checks what calls wait for, and for how long (waits/README.md)
  *     --retries                         the same for retries beside late calls, GC, expiry and their own client
  *     --mixed                           lets each seed choose one of these workloads

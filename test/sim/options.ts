@@ -134,8 +134,6 @@ export interface SimOptions {
   readonly namesWrites?: boolean;
   /** Whether the clients of transactions make direct calls, of which some are late too. */
   readonly usesLink?: boolean;
-  /** Whether it is a run of --lanes. */
-  readonly isForLanes?: boolean;
   /** Set in a run that checks waiting. None of its direct calls is late. */
   readonly waits?: WaitsPlan;
   /** Undefined for the plain cluster; see draw/draw.ts. */
@@ -180,8 +178,6 @@ export const DRAWN_FROM = 2000;
 export const SUSPENDS_FROM = 3000;
 /** From this seed on, stores fall sick: in every other seed at random, and in each at the end of the run. */
 export const SICKENS_FROM = 4000;
-/** From this seed on, runs over the link have callers whose retries share a commit; see lanes/README.md. */
-export const LANES_FROM = 5000;
 const SICK_WEIGHTS = { lowDisk: 2, cutFromPd: 3 } as const;
 const SHORT_SAFETY_US = 3_000_000;
 const SHORT_SCALE = 4;
@@ -211,10 +207,6 @@ export function streamsOf(seed: bigint): SimStreams {
  */
 export function exponential(prng: Prng, mean: number): number {
   return Math.floor(-Math.log((prng.nextU32() + 1) / 0x1_0000_0001) * mean);
-}
-
-export function hasLanes({ isForLanes, seed, usesLink }: SimOptions): boolean {
-  return usesLink === true && (isForLanes === true || seed >= LANES_FROM);
 }
 
 /** Returns a time that must fit several times into a run. */

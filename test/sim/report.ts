@@ -20,14 +20,13 @@ export interface SimReport {
   readonly staleReads: number;
   /** See WorkloadCounts. */
   readonly feed?: Readonly<Record<string, number>>;
-  readonly members?: Readonly<Record<string, number>>;
   /** Of --waits: how often the cases have occurred that its rules are about. */
   readonly waits?: Readonly<Record<string, number>>;
   /** Raw gets, puts and deletes that stores have served on a fast path of BatchCommands. */
   readonly fastRequests: number;
   /** Requests that a store has answered after their repeats. */
   readonly lateRequests: number;
-  /** The answered ones, by path, and the counts of lanes/groups.ts. */
+  /** The answered ones, by path. */
   readonly directCalls: Readonly<Record<string, number>>;
   readonly splits: number;
   /** Regions that the nemesis had merged and that are gone. */
@@ -82,7 +81,6 @@ export function describeReport(report: SimReport): string {
     ...Object.entries(report.directCalls).map(([path, count]) => `${path} ${count}`),
     `faults asleep ${report.faultsAsleep}`,
     ...(report.feed === undefined ? [] : [`feed ${JSON.stringify(report.feed)}`]),
-    ...(report.members === undefined ? [] : [`members ${JSON.stringify(report.members)}`]),
     ...(report.waits === undefined ? [] : [`waits ${JSON.stringify(report.waits)}`]),
     faults.join(" "),
   ].join(" · ");

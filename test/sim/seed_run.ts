@@ -28,7 +28,6 @@ export function parseFlags(args: readonly string[]) {
       serializable: { type: "boolean", default: false },
       sums: { type: "boolean", default: false },
       locks: { type: "boolean", default: false },
-      lanes: { type: "boolean", default: false },
       waits: { type: "boolean", default: false },
       retries: { type: "boolean", default: false },
       once: { type: "boolean", default: false },

@@ -19,7 +19,6 @@ import { CommitLog } from "./feed/model.js";
 import { feedStream } from "./feed/options.js";
 import { WatchWorkload } from "./feed/watchers.js";
 import { FeedWorkload } from "./feed/workload.js";
-import { CrowdWorkload } from "./lanes/workload.js";
 import { LockWorkload } from "./locks/workload.js";
 import { SimLoop } from "./machine/loop.js";
 import { useVirtualTimers } from "./machine/timers.js";
@@ -28,7 +27,7 @@ import { loseStores, recover } from "./nemesis/disaster.js";
 import { loseLeader } from "./nemesis/lost_leader.js";
 import { Nemesis } from "./nemesis/nemesis.js";
 import { checkSickness } from "./nemesis/sickness.js";
-import { hasLanes, optionsOf, type SimOptions, type SimStreams, stream, streamsOf } from "./options.js";
+import { optionsOf, type SimOptions, type SimStreams, streamsOf } from "./options.js";
 import { QueueWorkload } from "./queue/workload.js";
 import { poorness, SimFailure, type SimReport } from "./report.js";
 import { SerialWorkload } from "./serial/workload.js";
@@ -52,8 +51,6 @@ const SWEEP_US = 500_000;
 /** Within this time, stores that have just started watch each other. */
 const MEET_US = 2_500_000;
 
-const CROWD_STREAM = 42n;
-
 export const PRODUCTION: StoreKind = {
   start: (env) => new SimStoreProcess(env),
   codec: new MessageCodec(sharedKernels()),
@@ -62,7 +59,7 @@ export const PRODUCTION: StoreKind = {
 /** Creates the workload of a run. */
 export type NewWorkload = (cluster: SimCluster, options: SimOptions, streams: SimStreams) => Workload;
 
-/** `log` is given in a run with readers of the change feed, with sums, or with lanes. */
+/** `log` is given in a run with readers of the change feed, or with sums. */
 function newWorkload(cluster: SimCluster, streams: SimStreams, log: CommitLog | undefined): Workload {
   const { options } = cluster.deps;
   const { drawn, isTxn } = options;
@@ -71,19 +68,18 @@ function newWorkload(cluster: SimCluster, streams: SimStreams, log: CommitLog | 
   if (options.hasQueues) return new QueueWorkload(cluster, hosts, prng);
   if (!isTxn && drawn === undefined) return new RawWorkload(cluster, options, streams);
   if (!isTxn || options.isSingle) return new CallsWorkload(cluster, hosts, prng);
+  if (options.isSerializable) return new SerialWorkload(cluster, hosts, prng);
   if (options.hasSums && log) return new SumsWorkload(cluster, hosts, prng, log);
   if (options.hasLocks) return new LockWorkload(cluster, hosts, prng);
-  const hasRawKeys = drawn?.mode === "V2" && !options.hasExpiry && !options.isSerializable;
+  const hasRawKeys = drawn?.mode === "V2" && options.hasExpiry !== true;
   const txnHosts = hasRawKeys ? hosts.length >>> 1 : hosts.length;
-  const Txns = options.isSerializable ? SerialWorkload : options.hasExpiry ? ExpiryWorkload : TxnWorkload;
+  const Txns = options.hasExpiry === true ? ExpiryWorkload : TxnWorkload;
   const txn = new Txns(cluster, hosts.slice(0, txnHosts), prng);
   const parts: Workload[] = [txn];
   if (hasRawKeys) parts.push(new CallsWorkload(cluster, hosts.slice(txnHosts), prng));
-  if (log && hasLanes(options))
-    parts.push(new CrowdWorkload(cluster, log, txn.snapshots, stream(options.seed, CROWD_STREAM)));
   const ofReaders = feedStream(options.seed, 1n);
   if (log && options.watched) parts.push(new WatchWorkload(cluster, log, ofReaders));
-  else if (log && options.feed) parts.push(new FeedWorkload(cluster, log, txn.snapshots, ofReaders));
+  else if (log) parts.push(new FeedWorkload(cluster, log, txn.snapshots, ofReaders));
   return parts.length === 1 ? txn : new Together(parts);
 }
 
@@ -117,8 +113,7 @@ export class Vopr {
     const streams = streamsOf(seed);
     this.prng = streams.nemesis;
     const { loop, trace } = this;
-    const needsLog = options.feed || options.hasSums || hasLanes(options);
-    const log = needsLog ? new CommitLog(options.drawn?.mode === "V2") : undefined;
+    const log = options.feed || options.hasSums ? new CommitLog(options.drawn?.mode === "V2") : undefined;
     const plain = hooks.kind ?? PRODUCTION;
     const kind = log?.following(plain) ?? plain;
     this.cluster = new SimCluster({ loop, trace, options, streams, kind });

@@ -13,11 +13,6 @@ export class RecentMap<K, V> {
     return this.entries.size;
   }
 
-  /** Oldest first. */
-  values(): MapIterator<V> {
-    return this.entries.values();
-  }
-
   get(key: K): V | undefined {
     return this.entries.get(key);
   }

@@ -130,10 +130,8 @@ export class Jobs {
   /** Returns a caller's transaction with bytes as values. Throws InvalidArgument. */
   join(given: unknown): Transaction {
     const txn = bytesViewOf(given, this.context.parts);
-    if (txn === undefined)
-      throw invalidArgument(invalidValueText("txn", given, "a transaction of the client that created this queue"));
-    innerOf(txn).keepAlone();
-    return txn;
+    if (txn !== undefined) return txn;
+    throw invalidArgument(invalidValueText("txn", given, "a transaction of the client that created this queue"));
   }
 
   /** Returns when a delay ends. The time of a timestamp may be one step behind, and no job should be early. */

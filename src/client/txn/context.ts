@@ -50,8 +50,6 @@ export class TxnClientContext {
   readonly holders = new OwnHolders();
   /** The retries that hold a key or wait for it. */
   readonly retrying: KeyPlaces;
-  /** By map key: when a group of several members has last wanted the key. */
-  readonly sharedMs = new RecentMap<string, number>(CONFLICT_KEYS_MAX);
   /** The transactions that wait for their first lock. */
   readonly locking: KeyPlaces;
   /** By map key: the last time that a retry or a collection's direct write conflicted on the key. */
@@ -104,11 +102,6 @@ export class TxnClientContext {
   /** Returns a Backoffer for background work. */
   backgroundOp(): Backoffer {
     return this.newOp({ timeoutMs: this.options.backgroundTimeoutMs });
-  }
-
-  /** See ClientTime.taskMs. */
-  taskMs(): number {
-    return this.parts.time.taskMs?.() ?? this.parts.time.nowMs();
   }
 
   /** Whether new timestamps currently wait for a leadingTimestamp(). */

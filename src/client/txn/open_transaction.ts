@@ -23,8 +23,6 @@ import type { Entry, Expiry } from "./expiry.js";
 import type { Guard } from "./isolation/guard.js";
 import { Isolation } from "./isolation/isolation.js";
 import { explainLostRead, type LostRead, lostReadOf, type UsedKeys } from "./isolation/lost_read.js";
-import type { Work } from "./lane/group.js";
-import type { Seat } from "./lane/seat.js";
 import type { LockResolver } from "./lock/resolver.js";
 import { KeyLatches, type KeySpan } from "./order/latches.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
@@ -58,14 +56,13 @@ export interface Opening {
   readonly mayRetry?: boolean;
   /** Only for a retry: the locks that it took in advance. The transaction reads at their for_update_ts. */
   readonly start?: LockedStart | undefined;
-  /** In place of `start`, for a retry that is the member of a group. */
-  readonly seat?: Seat | undefined;
   /** The call of the program that it serves, as a message names it. The library's own transactions have none. */
   readonly call?: string | undefined;
 }
 
 export class OpenTransaction {
-  readonly seat: Seat | undefined;
+  /** The timestamp of its snapshot. */
+  readonly startTs: bigint;
   /** The start_ts in its locks and records. It is earlier than `startTs` only for a retry that began with locks. */
   readonly lockTs: bigint;
   readonly isPessimistic: boolean;
@@ -75,11 +72,6 @@ export class OpenTransaction {
   /** Refuses options of a call that ask for another way to read or lock. */
   readonly rule: OptionRule;
   readonly isolation: Isolation;
-  /** When its commit began, by ClientTime.taskMs. */
-  commitBeganMs: number | undefined;
-  readonly #startTs: bigint;
-  #isAlone = false;
-  #attempted: TxnCommit | undefined;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #options: BeginOptions;
@@ -115,20 +107,15 @@ export class OpenTransaction {
     options: BeginOptions,
     context: TxnClientContext,
     resolver: LockResolver,
-    { admission = ADMISSION, call, guard, isManual = false, mayRetry = false, seat, start }: Opening = {},
+    { admission = ADMISSION, call, guard, isManual = false, mayRetry = false, start }: Opening = {},
   ) {
     assert(start === undefined || start.locks.forUpdateTs === startTs, "a retry reads after its locks");
-    this.#startTs = startTs;
-    this.seat = seat;
+    this.startTs = startTs;
     this.lockTs = start?.locks.startTs ?? startTs;
     this.isPessimistic = options.pessimistic ?? false;
     const [level, { isPessimistic }] = [options.isolation ?? context.options.isolation, this];
     this.rule = fixedAs(level, isPessimistic);
-    this.isolation = new Isolation(
-      { level, isPessimistic, startTs, guard, known: start?.known, seat },
-      context,
-      resolver,
-    );
+    this.isolation = new Isolation({ level, isPessimistic, startTs, guard, known: start?.known }, context, resolver);
     this.mayRetry = mayRetry;
     this.isManual = isManual;
     this.admission = admission;
@@ -156,28 +143,6 @@ export class OpenTransaction {
 
   get state(): TxnState {
     return this.#state;
-  }
-
-  /** The timestamp of its snapshot. */
-  get startTs(): bigint {
-    this.keepAlone();
-    return this.seat?.startTs ?? this.#startTs;
-  }
-
-  /** Keeps it out of groups. Call it for anything that relies on what is committed. */
-  keepAlone(): void {
-    this.#isAlone = true;
-    this.seat?.lookPast();
-  }
-
-  /** What its commit has tried to write, if a group could commit that. */
-  get work(): Work | undefined {
-    return this.#attempted?.work;
-  }
-
-  /** See Seat.confirm(). */
-  confirm(): Promise<void> | undefined {
-    return this.seat?.confirm(this.isolation.seen, () => this.#newOp({}));
   }
 
   get firstReads(): readonly Uint8Array[] {
@@ -427,8 +392,6 @@ export class OpenTransaction {
 
   async #commit(options: CommitOptions, isSingleCall: boolean, op: Backoffer): Promise<bigint | undefined> {
     const commit = this.#newCommit(isSingleCall);
-    this.#attempted = commit;
-    this.commitBeganMs = this.#context.taskMs();
     try {
       if (this.#changes.size > 0 || this.#atCommit || !this.#latches.isIdle) await this.#completeWrites(op);
       if (!this.#adds.isEmpty) await this.#applyUsedAdds(op);
@@ -458,7 +421,7 @@ export class OpenTransaction {
       resolver: this.#resolver,
       options: this.#options,
       lockTs: this.lockTs,
-      nowTs: isSingleCall || this.#isStartRecent ? this.#startTs : undefined,
+      nowTs: isSingleCall || this.#isStartRecent ? this.startTs : undefined,
       elapsedMs: this.#elapsedMs,
       mayRetry: this.mayRetry,
       isolation: this.isolation,
@@ -467,8 +430,6 @@ export class OpenTransaction {
       locks: this.#locks,
       locked: this.#locked,
       advance: this.#advance,
-      seat: this.seat,
-      mayShare: () => this.#call !== undefined && !this.isPessimistic && !this.#isAlone && !this.#atCommit,
     });
   }
 
@@ -589,7 +550,6 @@ export class OpenTransaction {
   /** Returns a view of the own writes on top of the latest committed state. Its reads are not checked at the commit. */
   async presentView(options: OperationOptions): Promise<ReadView> {
     const view = this.readView(options);
-    this.keepAlone();
     const reader = new SnapshotReader(await this.#context.timestamp(view.newOp()), this.#context, this.#resolver);
     return { ...view, reads: undefined, checksReads: false, reader: async () => reader };
   }

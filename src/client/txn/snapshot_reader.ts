@@ -75,8 +75,6 @@ export class SnapshotReader {
   readonly ts: bigint;
   /** The keys of its first gets. A retry prefetches them. */
   readonly firstReads: Uint8Array[] = [];
-  /** The time that its gets have taken, added up. */
-  waitedMs = 0;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #ignored = new Set<bigint>();
@@ -94,7 +92,7 @@ export class SnapshotReader {
   async get(key: Uint8Array, op: Backoffer): Promise<Uint8Array | undefined> {
     const direct = this.#readDirect([key], op);
     const response = direct && (await direct);
-    return response ? response.values[0] : (await this.#timed(this.#get(key, {}, op)))?.value;
+    return response ? response.values[0] : (await this.#get(key, {}, op))?.value;
   }
 
   /** As `get`, with the expiry of the value. */
@@ -102,7 +100,7 @@ export class SnapshotReader {
     const direct = this.#readDirect([key], op);
     const response = direct && (await direct);
     if (response) return entryIn(response, 0);
-    const found = await this.#timed(this.#get(key, { needExpiry: true }, op));
+    const found = await this.#get(key, { needExpiry: true }, op);
     return found && { value: found.value, expiry: expiryAt(toBigInt(found.expiresTs)) };
   }
 
@@ -154,21 +152,14 @@ export class SnapshotReader {
     const { concurrencyMax } = this.#context.options;
     const items = keys.map((key) => ({ key }));
     const limit = { ...GET_LIMIT, itemsMax: sizes.fit(TXN_BATCH_GET_KEYS_MAX) };
-    const send = (region: CachedRegion, part: readonly Keyed[], partOp: Backoffer) =>
+    await sendChunks(items, limit, { locator, op, concurrencyMax }, (region, part, partOp) =>
       this.#batchGet(
         region,
         part.map(({ key }) => key),
         sink,
         partOp,
-      );
-    await this.#timed(sendChunks(items, limit, { locator, op, concurrencyMax }, send));
-  }
-
-  async #timed<T>(read: Promise<T>): Promise<T> {
-    const beganMs = this.#context.taskMs();
-    const result = await read;
-    this.waitedMs += this.#context.taskMs() - beganMs;
-    return result;
+      ),
+    );
   }
 
   /**
@@ -187,18 +178,12 @@ export class SnapshotReader {
   #readDirect(keys: readonly Uint8Array[], op: Backoffer): Promise<ReadResponse | undefined> | undefined {
     // A direct read cannot carry a list of locks to ignore or read through.
     if (keys.length === 0 || this.#nextAttempts() !== undefined) return undefined;
-    this.noteReads(keys);
-    const beganMs = this.#context.taskMs();
+    if (this.firstReads.length + keys.length <= PREFETCHED_KEYS_MAX) this.firstReads.push(...keys);
     return (this.#takeKnown(keys) ?? readDirect(this.#context, keys, op, this.ts))?.then((response) => {
-      this.waitedMs += this.#context.taskMs() - beganMs;
       const { onExpiry } = this.#options;
       if (response && onExpiry) for (const [i, key] of keys.entries()) onExpiry(key, response.expiries[i] ?? 0n);
       return response;
     });
-  }
-
-  protected noteReads(keys: readonly Uint8Array[]): void {
-    if (this.firstReads.length + keys.length <= PREFETCHED_KEYS_MAX) this.firstReads.push(...keys);
   }
 
   #takeKnown(keys: readonly Uint8Array[]): Promise<ReadResponse | undefined> | undefined {

@@ -70,6 +70,7 @@ export let innerOf: (txn: Transaction) => OpenTransaction;
 
 /** Reads and writes that commit atomically; the writes take `TxnPutOptions` or `LockOptions`. */
 export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
+  readonly startTs: bigint;
   readonly isPessimistic: boolean;
   readonly #open: OpenTransaction;
   readonly #parts: TxnClientContext["parts"];
@@ -78,6 +79,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   /** Not for applications: begin() of a client returns transactions. */
   constructor(open: OpenTransaction, parts: TxnClientContext["parts"], coding: Coding<F>) {
     super(coding, parts, open.rule);
+    this.startTs = open.startTs;
     this.isPessimistic = open.isPessimistic;
     this.#open = open;
     this.#parts = parts;
@@ -90,11 +92,6 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     bytesViewOf = (given, parts) =>
       given instanceof Transaction && given.#parts === parts ? new Transaction(given.#open, parts, BYTES) : undefined;
     innerOf = (txn) => txn.#open;
-  }
-
-  /** The timestamp of its snapshot. */
-  get startTs(): bigint {
-    return this.#open.startTs;
   }
 
   get state(): TxnState {

@@ -15,9 +15,9 @@ import type { Backoffer } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
 import { TxnClientContext } from "./context.js";
 import { type Guard, splitGuard } from "./isolation/guard.js";
-import { Lanes } from "./lane/lanes.js";
 import { LockResolver } from "./lock/resolver.js";
 import { type Opening, OpenTransaction } from "./open_transaction.js";
+import type { LockedStart } from "./retry/locked_start.js";
 import { Retries } from "./retry/retries.js";
 import { TxnPairs } from "./single/pairs.js";
 import { Snapshot } from "./snapshot.js";
@@ -31,7 +31,6 @@ export class Transactions {
   readonly guards = new WeakMap<Lock, Guard>();
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
-  readonly #lanes: Lanes;
   readonly #closing = new AbortController();
   #closed: Promise<void> | undefined;
 
@@ -39,7 +38,6 @@ export class Transactions {
     setMaxListeners(0, this.#closing.signal);
     this.#context = new TxnClientContext(parts, options, this.#closing.signal);
     this.#resolver = new LockResolver(this.#context);
-    this.#lanes = new Lanes(this.#context, this.#resolver);
   }
 
   /** What a watch needs for timestamps, reads and the locks of dead writers. */
@@ -108,17 +106,16 @@ export class Transactions {
   }
 
   async #open(options: BeginOptions, opening: Opening = {}): Promise<OpenTransaction> {
-    const { guard, seat, start } = opening;
+    const { guard, start } = opening;
     try {
       checkOptions(options, BEGIN_NAMES, NO_EXPIRY, NO_RANGE, WITH_VALUES);
       if (this.#closed !== undefined) throw closedError();
       guard?.check();
     } catch (error) {
-      seat?.leave("it has ended");
       await start?.locks.release();
       throw error;
     }
-    const startTs = seat?.group.ts ?? start?.locks.forUpdateTs ?? (await this.timestamp(options));
+    const startTs = start?.locks.forUpdateTs ?? (await this.timestamp(options));
     return new OpenTransaction(startTs, options, this.#context, this.#resolver, opening);
   }
 
@@ -133,7 +130,7 @@ export class Transactions {
     if (problem !== undefined) throw invalidArgument(problem);
     const { guard, options } = splitGuard(given, this.guards);
     checkOptions(options, BEGIN_NAMES, RUN_NAMES);
-    const retries = new Retries(options, this.#context, this.#resolver, this.#lanes);
+    const retries = new Retries(options, this.#context, this.#resolver);
     const runAll = (): Promise<T> => this.#runAll(coding, work, options, { admission, call, guard }, retries);
     const counts = () => ({
       "rutile.transaction.runs": retries.runs,
@@ -145,7 +142,7 @@ export class Transactions {
   /** Like run(), for a caller that has a span of its own, and whose options are checked. */
   runUntraced<T>(work: (open: OpenTransaction) => Promise<T>, options: TransactionOptions, call?: string): Promise<T> {
     const { parts } = this.#context;
-    const retries = new Retries(options, this.#context, this.#resolver, this.#lanes);
+    const retries = new Retries(options, this.#context, this.#resolver);
     const untraced = parts.spans ? { ...parts, spans: undefined } : parts;
     return this.#runAll(BYTES, (txn) => work(innerOf(txn)), options, { call }, retries, untraced);
   }
@@ -158,24 +155,21 @@ export class Transactions {
     retries: Retries,
     parts = this.#context.parts,
   ): Promise<T> {
-    let next: Pick<Opening, "seat" | "start"> = {};
+    let start: LockedStart | undefined;
     let open: OpenTransaction | undefined;
     try {
       for (;;) {
-        open = await this.#open(options, { ...opening, mayRetry: retries.willLock, ...next });
+        open = await this.#open(options, { ...opening, mayRetry: retries.willLock, start });
         const txn = new Transaction(open, parts, coding);
         try {
           const result = await retries.follow(open, () => work(txn));
           await (txn.state === "active" ? txn.commit() : open.awaitCommit());
           if (open.deferredConflict) throw open.deferredConflict;
-          if (open.seat) await open.confirm();
           return result;
-        } catch (thrown) {
+        } catch (error) {
           await txn.rollback();
-          rethrowAssertion(thrown);
-          // Assertions: `next` throws every error that it does not retry.
-          const error = (await open.confirm()?.then(undefined, (failure: unknown) => failure)) ?? thrown;
-          next = await retries.next(open, error);
+          rethrowAssertion(error);
+          start = await retries.next(open, error);
         }
       }
     } finally {

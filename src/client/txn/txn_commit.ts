@@ -12,8 +12,6 @@ import { commitTwoPhase, inWindows } from "./commit/two_phase.js";
 import type { TxnClientContext } from "./context.js";
 import { KeyExistsError } from "./errors.js";
 import type { Isolation } from "./isolation/isolation.js";
-import type { Work } from "./lane/group.js";
-import type { Seat } from "./lane/seat.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockedKeys } from "./pessimistic/locked_keys.js";
 import type { PessimisticLocks } from "./pessimistic/locks.js";
@@ -38,9 +36,6 @@ export interface CompleteTxn {
   readonly locks: PessimisticLocks | undefined;
   readonly locked: LockedKeys | undefined;
   readonly advance: AdvanceLocks | undefined;
-  readonly seat: Seat | undefined;
-  /** Whether it has done nothing that a group cannot commit, as far as its writes and reads do not show that. */
-  readonly mayShare: () => boolean;
 }
 
 export class TxnCommit {
@@ -49,7 +44,6 @@ export class TxnCommit {
   /** The mutations, once they are committed. */
   committed: readonly CommitMutation[] = [];
   readonly #txn: CompleteTxn;
-  #attempted: CommitInput | undefined;
 
   constructor(txn: CompleteTxn) {
     this.#txn = txn;
@@ -57,11 +51,10 @@ export class TxnCommit {
 
   /** Returns commit_ts; undefined if there was nothing to write. See OpenTransaction.commit(). */
   async run(options: CommitOptions, isSingleCall: boolean, op: Backoffer): Promise<bigint | undefined> {
-    const { adds, advance, context, isolation, locked, locks, mayRetry, own, seat } = this.#txn;
+    const { adds, advance, context, isolation, locked, locks, mayRetry, own } = this.#txn;
     if (locked?.conflict) throw locked.conflict;
     const hasAdds = !adds.isEmpty;
-    let inserted = advance && (hasAdds || !own.isEmpty) ? advance.reconcile() : [];
-    if (seat !== undefined) inserted = lockInserts(own).filter((key) => !seat.group.checksInsert(key));
+    const inserted = advance && (hasAdds || !own.isEmpty) ? advance.reconcile() : [];
     // Its prewrite may be a pessimistic one.
     if (hasAdds) lockInserts(own);
     const absent = [...inserted, ...own.keepLocksOfUndoneInserts()];
@@ -69,27 +62,16 @@ export class TxnCommit {
     const input = this.#input(options);
     if (input === undefined) {
       isolation.checkGuard();
-      await seat?.confirm(isolation.seen, () => op);
       return undefined;
     }
     // OpenTransaction.change() has not checked the writes that were made to `own` directly.
     if (context.options.isReadOnly) throw readOnlyError();
-    this.#attempted = input;
-    if (seat !== undefined) return seat.commit(this.work, () => op);
-    if (mayRetry && locks === undefined) checkNoQueue(input.mutations, context);
+    if (mayRetry && locks === undefined && !context.retrying.isEmpty) checkNoQueue(own.writes(), context);
     const send = (): Promise<bigint | undefined> => this.#send(input, op);
     // A single write has already entered the limits on calls and bytes in flight. Adds wait for locks outside them.
     const commitTs = await (isSingleCall || hasAdds ? send() : inWindows(input, !!locks, context, op, send));
     this.committed = input.mutations;
     return own.isReadOnly && !hasAdds ? undefined : commitTs;
-  }
-
-  /** What a group would have to commit; undefined if none can. */
-  get work(): Work | undefined {
-    const [input, { isolation, mayShare, own }] = [this.#attempted, this.#txn];
-    if (!input?.modes.onePc || own.isReadOnly || !isolation.allowsGroup || !mayShare()) return undefined;
-    const { mutations, sizeBytes } = input;
-    return { mutations, sizeBytes, reads: isolation.seen.without(mutations.map(({ key }) => key)) };
   }
 
   #send(input: CommitInput, op: Backoffer): Promise<bigint | undefined> {

@@ -34,11 +34,3 @@ export function tsPhysical(ts: bigint): bigint {
 export function tsLogical(ts: bigint): bigint {
   return ts & LOGICAL_MASK;
 }
-
-/**
- * A group of transactions commits at consecutive timestamps: its carrier's commit_ts, and then a start_ts and a
- * commit_ts for each member. Returns the last timestamp of the first `count` members.
- */
-export function tsAfterMembers(carrierTs: bigint, count: number): bigint {
-  return carrierTs + BigInt(2 * count);
-}

@@ -14,14 +14,12 @@ import {
   DIRECT,
   FRAME,
   framesOf,
-  groupWriteOf,
   LINK_MESSAGE,
   type LinkFrame,
   type Lookups,
   lockReadOf,
   packAddingWrite,
   packCheckedWrite,
-  packGroupWrite,
   packLockRead,
   packPage,
   packPrewritePart,
@@ -102,11 +100,6 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
     const call = addingWriteOf(request);
     const judged = JUDGES[call.isChecked ? "checkedWrite" : "write"](call.write);
     return { ...judged, body: packAddingWrite({ ...call, write: judged.body ?? call.write }) };
-  },
-  group: (request) => {
-    const call = groupWriteOf(request);
-    const judged = JUDGES.checkedWrite(call.carrier);
-    return { ...judged, body: packGroupWrite({ ...call, carrier: judged.body ?? call.carrier }) };
   },
   countAdds: (request) => ({ need: { right: "write", keys: readOf(request).keys.map(single) } }),
   check: (request) => {

@@ -20,8 +20,6 @@ export const DIRECT = {
   checkedWrite: "/link/CheckedWrite",
   /** One of those two, with adds that the store evaluates. */
   add: "/link/Add",
-  /** A CheckedWrite that carries the commits of other transactions. Stores of 0.8.0 lack it. */
-  group: "/link/Group",
   /** Announces adds to the keys of a ReadRequest, and tells how hot each key is. Stores of 0.8.0 lack it. */
   countAdds: "/link/CountAdds",
   /** Checks a page of the reads of a commit in two phases. Stores of 0.8.0 lack it. */
@@ -43,7 +41,6 @@ const WRITES = new Set<string>([
   DIRECT.write,
   DIRECT.checkedWrite,
   DIRECT.add,
-  DIRECT.group,
   DIRECT.update,
   DIRECT.stamp,
   DIRECT.prewrite,

@@ -1,7 +1,6 @@
 export * from "./direct.js";
 export * from "./direct_adds.js";
 export * from "./direct_check.js";
-export * from "./direct_group.js";
 export * from "./direct_txn.js";
 export { batchOf, FRAME, framesOf, type LinkFrame, responseFrame } from "./frames.js";
 export {

@@ -76,18 +76,9 @@ export interface AddingCommit {
   readonly prewrite: PrewriteRequest;
   /** By the index of a mutation, of which only the key counts. */
   readonly additions: ReadonlyMap<number, readonly Addition[]>;
-  /** The transactions that it carries, each with its versions; see GroupWrite. Their timestamps follow `commitTs`. */
-  readonly members: readonly (readonly CarriedVersion[])[];
   /** Whether the expiries of the other mutations count from commit_ts. */
   readonly hasExpiries: boolean;
   readonly commitTs: bigint;
-}
-
-/** A write to the key of the carrier's mutation `index`. Without a value, it is a delete. */
-export interface CarriedVersion {
-  readonly index: number;
-  readonly value: Uint8Array | undefined;
-  readonly expiresTs: bigint;
 }
 
 /** `key` is a user key, and `value` what its additions were applied to. */

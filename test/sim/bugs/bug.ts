@@ -29,7 +29,6 @@ export interface Bug {
     | "serializable"
     | "sums"
     | "locks"
-    | "lanes"
     | "waits"
     | "retries"
     | "once"

@@ -1,7 +1,6 @@
 /** All bugs that can be planted. */
 
 import { LINK_BUGS } from "../calls/bugs.js";
-import { LANE_BUGS } from "../lanes/bugs.js";
 import { QUEUE_BUGS } from "../queue/bugs.js";
 import { SUM_BUGS } from "../sums/bugs.js";
 import { BY_STORE_BUGS } from "../txn/bugs.js";
@@ -48,5 +47,4 @@ export const BUGS: readonly Bug[] = [
   ...WATCH_BUGS,
   ...LOCK_BUGS,
   ...WAIT_BUGS,
-  ...LANE_BUGS,
 ];

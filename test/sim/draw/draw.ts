@@ -43,7 +43,6 @@ export interface RunKind {
   readonly sums?: boolean;
   readonly locks?: boolean;
   readonly waits?: boolean;
-  readonly lanes?: boolean;
   readonly retries?: boolean;
   readonly once?: boolean;
   readonly late?: boolean;
@@ -65,7 +64,6 @@ const FLAGS = [
   "serializable",
   "sums",
   "locks",
-  "lanes",
   "waits",
   "retries",
   "once",
@@ -91,8 +89,6 @@ const LIVENESS_MAX_US = 150_000_000;
 const LOSES_EVERY = 10;
 /** One seed of sums in so many has the full length. It is prime, so that those seeds vary in all other ways. */
 const LONG_SUMS_EVERY = 101n;
-/** The crowds of --lanes leave little time for other clients. */
-const LANE_CLIENTS = 2;
 
 /** Returns the options of a run. */
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
@@ -103,11 +99,6 @@ export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
 }
 
 function workloadOptions(seed: bigint, kind: RunKind): SimOptions {
-  if (kind.lanes === true) {
-    const serial = shortRun(workloadOptions(seed, { ...kind, lanes: false, serializable: true, link: true }));
-    const options = withFeed({ ...serial, isForLanes: true, clients: LANE_CLIENTS });
-    return seed % 4n === 3n ? options : { ...options, watched: "txn" };
-  }
   if (kind.link === true) {
     const options = workloadOptions(seed, { ...kind, link: false });
     assert(options.drawn !== undefined, `the plain cluster serves no link: take a seed from ${DRAWN_FROM} on`);

@@ -106,7 +106,6 @@ export const GATE_SEEDS = {
   serializable: 2,
   sums: 1,
   locks: 2,
-  lanes: 12,
   waits: 128,
   retries: 210,
   once: 3,

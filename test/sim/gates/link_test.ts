@@ -1,5 +1,5 @@
 /**
- * The gate for direct calls over the link, of which some arrive late or lose their answers, and for lanes.
+ * The gate for direct calls over the link, of which some arrive late or lose their answers.
  *
  * @full
  * @timeout 1200
@@ -8,8 +8,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { DIRECT } from "../../../src/rpc/link/index.js";
-import { GROUPS } from "../lanes/groups.js";
-import { DRAWN_FROM, LANES_FROM } from "../options.js";
+import { DRAWN_FROM } from "../options.js";
 import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
 
 const CALLS_MIN = 10;
@@ -36,27 +35,6 @@ for (const [workload, paths] of Object.entries(CALLS_OF)) {
       const rare = paths.filter((path) => (line.directCalls[path] ?? 0) < CALLS_MIN);
       assert.equal([...line.poor, ...rare], [], replay);
     }
-  });
-}
-
-const HABITS = ["only reads", "is slow", "asks for startTs", "sets a TTL", "deletes"];
-const ENDS = ["threw", "AlreadyExist", "Aborted", "Timeout", "CommitUndetermined"];
-
-/** What the seeds must have between them, so that they prove something. */
-const LANE_RUNS = [
-  { flags: "--lanes", from: 0, count: GATE_SEEDS.lanes, wanted: [...Object.values(GROUPS), ...HABITS, ...ENDS] },
-  { flags: "--waits", from: LANES_FROM, count: 32, wanted: [GROUPS.shared] },
-  { flags: "--retries", from: LANES_FROM, count: 14, wanted: [GROUPS.shared] },
-];
-
-for (const { count, flags, from, wanted } of LANE_RUNS) {
-  test(`the laws of ${flags} hold while groups commit`, async () => {
-    const seen = new Set<string>();
-    for (const line of await runRange(from, from + count, { args: [flags] })) {
-      if (isFailure(line)) throw new Error(`npm run sim -- ${flags} --seed ${line.seed}: ${line.failure}`);
-      for (const name of Object.keys({ ...line.directCalls, ...line.members })) seen.add(name);
-    }
-    assert.equal([...new Set(wanted).difference(seen)], []);
   });
 }
 

@@ -9,7 +9,6 @@ import type { Transaction } from "../../../src/client/txn/transaction.js";
 import { clientOver } from "../../support/client/ports.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
-import { hasLanes } from "../options.js";
 import { clientConfig, commitTimeoutMs } from "../txn/client.js";
 import { lateCommitRpc } from "../txn/frail.js";
 import { type ListScan, parseList, type TxnHistory, type TxnOperation, type TxnOutcome } from "../txn/history.js";
@@ -35,16 +34,12 @@ interface Run {
 const STEPS = ["get", "batchGet", "scan", "scan", "getForUpdate", "append"] as const;
 const FIRST_READS = ["get", "batchGet", "scan"] as const;
 const SKEWED = 3;
-const RUSHING = 4;
-/** What lets the retries of a transaction ride in a lane. */
-const RIDING = { pessimistic: false, onePc: true, retry: 4 } as const;
 
 export class SerialWorker implements StepWorker {
   private readonly client: Client;
   /** Its commits have their timestamps before they are sent, so only max_ts keeps them above a store's check. */
   private readonly foreign: Client;
   private readonly usesLink: boolean;
-  private readonly hasLanes: boolean;
 
   constructor(
     cluster: SimCluster,
@@ -60,12 +55,10 @@ export class SerialWorker implements StepWorker {
     this.client = clientOver({ ...ports, rpc }, clientConfig(options));
     this.foreign = clientOver(withPrewritePort(cluster, ports, rpc), clientConfig(options));
     this.usesLink = options.usesLink === true;
-    this.hasLanes = hasLanes(options);
   }
 
   anything(): Promise<boolean> {
     const { prng, shared } = this;
-    if (this.hasLanes && prng.ratio(1, 8)) return this.rush();
     if (this.usesLink && prng.ratio(1, 4)) return this.skew();
     return this.transact(async (run) => {
       const keys = liveKeys(prng, shared.history.committed);
@@ -92,19 +85,6 @@ export class SerialWorker implements StepWorker {
     return (await Promise.all(results)).includes(true);
   }
 
-  /** Transactions that append to one key at once, so that their retries form a group among the other clients' scans. */
-  private async rush(): Promise<boolean> {
-    const { prng, shared } = this;
-    const keys = liveKeys(prng, shared.history.committed);
-    const key = prng.pick(keys);
-    const work = async (run: Run): Promise<void> => {
-      await this.step(run, keys, prng.pick(["get", "get", "batchGet", "append", "getForUpdate", "scan"]));
-      await this.append(run, key);
-    };
-    const results = Array.from({ length: RUSHING }, () => this.transact(work, this.client, true));
-    return (await Promise.all(results)).includes(true);
-  }
-
   readAll(): Promise<boolean> {
     return this.transact(async (run) => {
       const all = { ...ALL_KEYS, reverse: false, limit: Infinity };
@@ -113,7 +93,7 @@ export class SerialWorker implements StepWorker {
   }
 
   /** Commits `work` through begin() or transaction(). Each of its runs has a record of its own. */
-  private async transact(work: (run: Run) => Promise<void>, client = this.client, rides = false): Promise<boolean> {
+  private async transact(work: (run: Run) => Promise<void>, client = this.client): Promise<boolean> {
     const { host, number, prng } = this;
     const { history } = this.shared;
     const options = {
@@ -140,14 +120,14 @@ export class SerialWorker implements StepWorker {
     let outcome: TxnOutcome = "committed";
     let begun: Transaction | undefined;
     try {
-      if (rides || prng.ratio(1, 2)) {
-        const steps = !rides && this.usesLink && client === this.client && prng.ratio(3, 4) ? readingFirst : run;
+      if (prng.ratio(1, 2)) {
+        const steps = this.usesLink && client === this.client && prng.ratio(3, 4) ? readingFirst : run;
         const committing = async (txn: Transaction): Promise<void> => {
           await steps(txn);
           record.commitTs = await txn.commit();
         };
         // The third attempt locks keys that the second has only read.
-        await client.transaction(committing, { ...options, retry: 2, ...(rides && RIDING) });
+        await client.transaction(committing, { ...options, retry: 2 });
       } else {
         begun = await client.begin(options);
         await run(begun);

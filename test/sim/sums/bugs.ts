@@ -68,7 +68,7 @@ export const SUM_BUGS: readonly Bug[] = [
     name: "round_shares_timestamp",
     what: "the commits of a round get the same timestamp",
     file: ROUNDS,
-    edits: [{ find: "takenTs = lastOf(call, commitTs);", replace: "" }],
+    edits: [{ find: "firstTs + BigInt(i)", replace: "firstTs" }],
     ...OVER_LINK,
   },
   {

@@ -18,11 +18,10 @@ import type { SimCluster } from "../cluster/cluster.js";
 import type { SimPd } from "../cluster/pd.js";
 import { agreeOver } from "../cluster/pd_port.js";
 import type { FrameSink } from "../cluster/stream_port.js";
-import { groupPort } from "../lanes/groups.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimNetwork } from "../machine/network.js";
 import { callOver } from "../machine/rpc.js";
-import { hasLanes, type SimOptions } from "../options.js";
+import type { SimOptions } from "../options.js";
 import { PdLine } from "../pd/line.js";
 import { CLUSTER_ID } from "../pd/process.js";
 import { withPrewritePort } from "./prewrite_port.js";
@@ -166,12 +165,7 @@ export function clientPorts(cluster: SimCluster, host: SimHost, prng: Prng, kind
   const count = (path: string): void => {
     cluster.directCalls[path] = (cluster.directCalls[path] ?? 0) + 1;
   };
-  const link = groupPort(linkPort(deps, count), {
-    prng,
-    count,
-    hasFaults: hasLanes(options) && (options.waits === undefined || options.waits.link === "late"),
-    after: (ms, task) => host.after(ms, task),
-  });
+  const link = linkPort(deps, count);
   const ports: ClientPorts = {
     pd: simClientPd(deps, kind === "txn" || options.namesWrites || options.usesLink ? BUILD_ID : ""),
     rpc: {

@@ -29,8 +29,8 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     file: RETRIES,
     edits: [
       {
-        find: "newOp(this.#options)",
-        replace: "newOp({ ...this.#options, timeoutMs: Infinity })",
+        find: "context.newOp(options)",
+        replace: "context.newOp({ ...options, timeoutMs: Infinity })",
       },
     ],
   },

@@ -3,7 +3,7 @@
  * kinds of calls. Stores and clients have production's timers, since those are what the rules are about.
  */
 import type { Prng } from "../../../src/base/index.js";
-import { LANES_FROM, optionsOf, type SimOptions, streamsOf } from "../options.js";
+import { optionsOf, type SimOptions, streamsOf } from "../options.js";
 
 /** Regions split at each first letter. Plain keys always have a value. */
 export const PLAIN_KEYS = ["a1", "b1", "c1", "a2", "b2"] as const;
@@ -58,10 +58,6 @@ export interface WaitsPlan {
   readonly hasDeath: boolean;
   /** Whether a time of faults comes first. */
   readonly hasFaults: boolean;
-  /** Whether transactions keep from asking for their startTs, so that their retries may ride in a lane. */
-  readonly rides?: boolean;
-  /** Whether most functions are quick, or slow only in their retries. */
-  readonly isCrowded?: boolean;
   /** Only --retries sets the fields from here on; see moves.ts. */
   readonly move?: Move;
   readonly clients?: number;
@@ -102,31 +98,11 @@ function planOf(seed: bigint, prng: Prng): WaitsPlan {
   };
 }
 
-/** Two runs in three are crowded: many programs share few clients, and begin their calls together. */
-function withLanes(plan: WaitsPlan, prng: Prng): WaitsPlan {
-  // A blocked event loop stops all calls of its client, and the locks of a cut must be those of several stores.
-  if (plan.move === "blocking functions" || plan.link === "cut" || prng.ratio(1, 3)) return { ...plan, rides: true };
-  return {
-    ...plan,
-    rides: true,
-    isCrowded: true,
-    kinds: [...plan.kinds, ...plan.kinds.map(() => "transaction" as const)],
-    modes: [...plan.modes, ...plan.modes.flatMap(() => MODES.filter(({ pessimistic }) => !pessimistic))],
-    // One call can commit the keys of one Region in any layout.
-    keys: prng.ratio(2, 3) ? ["a1", "a2"] : plan.keys,
-    sharesReads: false,
-    clients: Math.min(plan.clients ?? 2, 2),
-    programs: prng.range(8, 13),
-    thinkMeanMs: prng.pick([0, 1, 5]),
-  };
-}
-
 export function waitsOptions(seed: bigint, drawPlan = planOf): SimOptions {
   const prng = streamsOf(seed).cluster;
   // The first numbers hardly depend on a small seed.
   for (let i = 0; i < 4; i++) prng.nextU32();
-  const plan = drawPlan(seed, prng);
-  const waits = seed < LANES_FROM ? plan : withLanes(plan, prng);
+  const waits = drawPlan(seed, prng);
   const { replicas, stores } = LAYOUTS[waits.layout];
   const plain = optionsOf(seed);
   const mode = prng.pick(["V1", "V1", "V2"] as const);
@@ -172,7 +148,6 @@ export function describePlan(plan: WaitsPlan): string {
     plan.layout,
     ...(plan.move ? [plan.move] : []),
     `functions up to ${plan.functionMaxMs} ms`,
-    ...(plan.isCrowded ? ["crowded"] : []),
     ...(plan.hasDeath ? ["a death"] : []),
     ...(plan.hasFaults ? ["faults"] : []),
   ].join(", ");

@@ -15,8 +15,6 @@ import {
 
 /** A run that writes no new key may be the second or the third. Each key that it only reads may cost a further one. */
 const REPEATS_MAX = 2;
-/** The runs in groups come on top. */
-const RIDES_MAX = 3;
 
 interface Authored {
   readonly call: Call;
@@ -118,9 +116,7 @@ function mayLoseUnlockable(call: Call, { span, unlockable }: Run, { calls }: His
 }
 
 export function checkRuns(history: History): Violation[] {
-  return history.calls.flatMap((call): Violation[] => {
-    const rides = call.runs.filter(({ isMember }) => isMember).length;
-    if (rides > RIDES_MAX) return [{ rule: 6, call, text: `runs ${rides} times in a group` }];
+  return history.calls.flatMap((call) => {
     const known = new Set<string>();
     let repeats = 0;
     const isEndedByCaller = ENDS_BY_CALLER.includes(call.phases.at(-1)?.error ?? "");
@@ -128,7 +124,6 @@ export function checkRuns(history: History): Violation[] {
       const before = call.runs[i - 1];
       const isRepeat = before !== undefined && [...keys].every((key) => known.has(key));
       const isExcused = (lost: Run): boolean =>
-        lost.isMember ||
         lost.mayHaveExpired ||
         hasExpiry(call, lost.clockMs, clockMs, history) ||
         mayLoseUnlockable(call, lost, history);
@@ -136,6 +131,6 @@ export function checkRuns(history: History): Violation[] {
       for (const key of keys) known.add(key);
     }
     if (repeats <= REPEATS_MAX + call.gotten.length || !isCalm(call, history)) return [];
-    return [{ rule: 6, call, text: `runs ${call.runs.length} times on the same keys` }];
+    return [{ rule: 6, call, text: `runs ${call.runs.length} times on the same keys` } as const];
   });
 }

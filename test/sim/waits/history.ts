@@ -44,8 +44,6 @@ export interface Phase {
   mayLapse?: boolean;
   /** Set if it is a step of a retry that gives its locks up when the lease ends. */
   lease?: Lease | undefined;
-  /** Set if it may be the wait of a retry in a lane, or a wait within a group: the name of its client. */
-  lane?: string | undefined;
   /** The last part of the code of the error with which it has ended. */
   error?: string;
   message?: string;
@@ -55,8 +53,6 @@ export interface Phase {
 export interface Run {
   /** PD's time at its start_ts. */
   readonly clockMs: number;
-  /** Whether it is the member of a group. */
-  readonly isMember?: boolean;
   /** The keys that it has got as far as writing or locking. */
   readonly keys: Set<string>;
   /** Set if its function has come to its end: when that began, and the phase that follows it. */
@@ -127,9 +123,6 @@ export const SLACK_MS = 100;
 export const SLACK_US = 1000 * SLACK_MS;
 /** Timers round to milliseconds. */
 export const ROUNDING_US = 2_000;
-
-/** The longest wait of a lane for its locks, and how long it also locks the keys of an earlier group. */
-export const LANE_US = 1_000_000;
 
 /** A broken rule. */
 export interface Violation {

@@ -70,11 +70,10 @@ export class Recorder {
 
   /** Its client has died. What it has asked for may stay taken for `holdMs`. */
   die(holdMs: number): void {
-    const { lane, wants = {} } = this.phase ?? {};
+    const { wants = {} } = this.phase ?? {};
     // The worker reads the whole queue, and so waits for a dead commit that adds a job.
     const left = this.addsJob ? { ...wants, write: [...(wants.write ?? []), QUEUE] } : wants;
     const phase = this.enter("dead", "its client is dead", left);
-    phase.lane = lane;
     phase.toUs = phase.fromUs + 1000 * holdMs;
   }
 

@@ -1,5 +1,5 @@
 /** The rules that only --retries checks: 7 and 8. Its runs leave no lock behind, and use no queue and no `lock`. */
-import { locksOut, withLaneKeys } from "./causes.js";
+import { locksOut } from "./causes.js";
 import { hasExpiry } from "./effect_rules.js";
 import { type Call, type History, isCalm, SLACK_US, type Version, type Violation, type Write } from "./history.js";
 
@@ -33,9 +33,7 @@ function checkCommit(call: Call, history: History): string | undefined {
 
 function checkLosses(call: Call, history: History): string | undefined {
   const others = history.calls.flatMap((other) => (other === call ? [] : other.phases));
-  const lost = call.runs.findIndex(({ clockMs, isMember, mayHaveExpired, span }, i) => {
-    // A group fails as a whole.
-    if (isMember) return false;
+  const lost = call.runs.findIndex(({ clockMs, mayHaveExpired, span }, i) => {
     const next = call.runs[i + 1];
     if (span === undefined || next === undefined || hasExpiry(call, clockMs, next.clockMs, history)) return false;
     // A pessimistic run fails when its lease ends.
@@ -43,7 +41,7 @@ function checkLosses(call: Call, history: History): string | undefined {
     const { read = [], write = [] } = span.commit.wants;
     return !others
       .filter(({ fromUs, toUs }) => toUs > span.fromUs - SLACK_US && fromUs < span.commit.fromUs + SLACK_US)
-      .some((other) => locksOut({ write: [...write, ...read] }, withLaneKeys(other, others)));
+      .some((other) => locksOut({ write: [...write, ...read] }, other));
   });
   return lost < 0 ? undefined : `run ${lost + 1} is repeated, although no call has conflicted with it`;
 }

@@ -248,7 +248,6 @@ export class WaitsRun {
       givenUp: phases.filter(({ error = "" }) => /Timeout|Aborted/.test(error)).length,
       thirdRuns: calls.filter(({ runs }) => runs.length > 2).length,
       dead: phases.filter(({ kind }) => kind === "dead").length,
-      members: calls.flatMap(({ runs }) => runs).filter(({ isMember }) => isMember).length,
       gcRounds: this.gcRounds,
     };
     return {

@@ -1,8 +1,7 @@
 /** A drawn transaction. Each run of its function takes the same steps on the same keys. */
-import { BYTES } from "../../../src/client/coding.js";
+import { TEXT } from "../../../src/client/coding.js";
 import type { Lock, TextForm, Transaction } from "../../../src/client/index.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
-import { innerOf } from "../../../src/client/txn/transaction.js";
 import { tsPhysical } from "../../../src/format/codec/index.js";
 import { meet } from "./causes.js";
 import { INNER_KEY, LEASE, type Mode } from "./draw.js";
@@ -28,7 +27,7 @@ interface Step {
   readonly isInner?: boolean;
   readonly isAddingJob?: boolean;
   /** Resolves with what it writes. */
-  run(txn: Txn, isRetry: boolean): Promise<Write | undefined>;
+  run(txn: Txn): Promise<Write | undefined>;
 }
 
 /** More runs would show nothing new. */
@@ -37,9 +36,6 @@ const RETRIES = 5;
 const SHORT_US = 250_000;
 /** How long a dead client's pessimistic locks stay, by the manual. */
 const DEAD_PESSIMISTIC_MS = TXN_CLIENT_DEFAULTS.managedTtlMs + 1_000;
-
-/** When a function of a crowded run takes time. */
-const PACES = ["never", "never", "never", "never", "never", "never", "in a retry", "always"] as const;
 
 function readStep(stage: Stage): Step {
   if (stage.prng.ratio(1, 6)) {
@@ -107,18 +103,11 @@ function stepsOf(stage: Stage, process: ClientProcess): Step[] {
   const { plan, prng } = stage;
   const ms = plan.sharesReads && prng.ratio(2, 3) ? plan.functionMaxMs : stage.functionMs();
   const blocks = plan.move === "blocking functions" && prng.ratio(2, 3);
-  const pace = plan.isCrowded ? prng.pick(PACES) : "always";
   const outside: Step = {
-    label:
-      pace === "never"
-        ? "computes"
-        : `${blocks ? "blocks for" : "awaits"} ${ms} ms${pace === "always" ? "" : ` ${pace}`}`,
+    label: `${blocks ? "blocks for" : "awaits"} ${ms} ms`,
     isFunction: true,
     blocks,
-    run: async (_, isRetry) => {
-      if (pace === "never" || (pace === "in a retry" && !isRetry)) return;
-      await (blocks ? process.block(ms) : process.sleep(ms));
-    },
+    run: async () => void (await (blocks ? process.block(ms) : process.sleep(ms))),
   };
   const { after, before } = furtherSteps(stage, process);
   if (plan.sharesReads) {
@@ -129,7 +118,7 @@ function stepsOf(stage: Stage, process: ClientProcess): Step[] {
     return [getStep(plan.keys.slice(0, 1)), ...before, outside, putStep(stage, own), ...after];
   }
   // A late request can commit only if nobody else has written its keys.
-  const isAlone = plan.link === "late" && !plan.isCrowded && prng.ratio(3, 4);
+  const isAlone = plan.link === "late" && prng.ratio(3, 4);
   const written = isAlone ? [ownKey(stage)] : stage.someKeys(prng.pick([1, 2, 3]));
   if (plan.move === "one client" || prng.ratio(1, 2)) before.push(readStep(stage));
   if (prng.ratio(2, 3)) before.push(prng.pick([getStep, lockStep, lockStep])(written));
@@ -155,8 +144,6 @@ class Drawn {
     private readonly leases: LeaseBounds,
     /** The first run that may lock a key which it only reads. */
     private readonly sharingRun: number,
-    /** The name of its client, if its retries may ride. */
-    private readonly lane: string | undefined,
   ) {
     this.locked = steps.flatMap(({ locks = [] }) => locks);
     const isChecked = mode.isolation === "serializable";
@@ -174,14 +161,11 @@ class Drawn {
   }
 
   /** The function. A run after the first may hold the keys that the transaction writes, and `shared`. */
-  async run(txn: Transaction): Promise<void> {
+  async run(txn: Txn): Promise<void> {
     const { checked, leases, locked, mode, recorder, shared } = this;
     const { call } = recorder;
     const lockedMs = new Map<string, number>();
-    const { isolation, seat } = innerOf(txn);
-    const isMember = seat !== undefined;
-    const clockMs = Number(tsPhysical(this.lane === undefined ? txn.startTs : isolation.snapshot.ts));
-    const run: Run = { clockMs, isMember, keys: new Set<string>(), lockedMs };
+    const run: Run = { clockMs: Number(tsPhysical(txn.startTs)), keys: new Set<string>(), lockedMs };
     const fromUs = recorder.clocks.nowUs();
     let lease = leases.begin(fromUs, shared.length > 0);
     let isComplete = false;
@@ -195,16 +179,12 @@ class Drawn {
         for (const key of step.locks ?? []) run.keys.add(key);
         for (const key of step.locks ?? [])
           if (this.mode.pessimistic && !lockedMs.has(key)) lockedMs.set(key, recorder.clocks.pdMs());
-        // A member leaves its group as soon as it is slow, and has no locks from then on.
-        if (isMember && step.isFunction) recorder.holds = {};
-        this.enter(step, `run ${call.runs.length}${isMember ? ", in a group" : ""}: ${step.label}`);
-        if (isMember) recorder.holds = { write: locked, share: shared };
+        this.enter(step, `run ${call.runs.length}: ${step.label}`);
         const phase = recorder.phase as Phase;
         phase.lease = lease;
-        if (isMember && !step.isFunction) phase.lane = this.lane;
         if (step.isInner) run.inner = phase;
         if (step.blocks && call.runs.length === 2) phase.mayLapse = true;
-        const write = await step.run(txn.text, call.runs.length > 1);
+        const write = await step.run(txn);
         if (write) call.writes.push(write);
         const isInTime = recorder.clocks.nowUs() < (lease?.earliestUs ?? 0);
         if (mayKeepLocks && isInTime && held.every((key) => lockedMs.has(key))) lease = undefined;
@@ -218,7 +198,7 @@ class Drawn {
       const nowUs = recorder.clocks.nowUs();
       run.mayHaveExpired = lease !== undefined && nowUs >= lease.earliestUs;
       // An optimistic second run has no locks if it conflicted on a key that it only reads.
-      leases.end(nowUs, { isComplete, hasLocks: mode.pessimistic || (call.runs.length > 2 && !isMember) });
+      leases.end(nowUs, { isComplete, hasLocks: mode.pessimistic || call.runs.length > 2 });
     }
     const isSlow = recorder.clocks.nowUs() - fromUs > SHORT_US - ROUNDING_US;
     run.unlockable = checked.filter((key) => isSlow || !call.gotten.includes(key));
@@ -261,7 +241,6 @@ class Drawn {
     ];
     const phase = recorder.enter("wait", text, { write: locked, share: this.shared, read: checked }, both);
     phase.lease = leaseOfFirstLocks(phase.fromUs);
-    if (isShort || recorder.call.runs.at(-1)?.isMember) phase.lane = this.lane;
   }
 }
 
@@ -300,14 +279,8 @@ export function transact(stage: Stage, process: ClientProcess, { inner, lock }: 
   const work = async (recorder: Recorder): Promise<boolean> => {
     // Only a dead client or a fault can make a commit slow.
     const leases = new LeaseBounds(plan.hasDeath || plan.hasFaults ? Infinity : SLACK_US);
-    const lane = plan.rides && !mode.pessimistic && retry > 0 ? process.host.name : undefined;
-    const drawn = new Drawn(steps, mode, limits, lockWaitMs, recorder, leases, plan.isSplit ? 2 : 3, lane);
-    await process.transactions.run(
-      BYTES,
-      (txn) => drawn.run(txn),
-      given,
-      lane === undefined ? {} : { call: "transaction()" },
-    );
+    const drawn = new Drawn(steps, mode, limits, lockWaitMs, recorder, leases, plan.isSplit ? 2 : 3);
+    await process.transactions.run(TEXT, (txn) => drawn.run(txn), given);
     drawn.onCommitted();
     return true;
   };

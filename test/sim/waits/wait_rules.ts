@@ -2,7 +2,7 @@
  * The rules on how long a wait lasts and how it ends: 1 to 4. Without faults only functions and dead clients take
  * time. So at each moment of a wait, one of them is among its blockers, or a blocker has just moved on.
  */
-import { laneEndUs, type Party, type Stretch, stretchesOf } from "./causes.js";
+import { type Party, type Stretch, stretchesOf } from "./causes.js";
 import {
   ENDS_BY_CALLER,
   type History,
@@ -95,11 +95,8 @@ function endsAtEvent(waiting: Phase, stretches: readonly Stretch[]): boolean {
   const sinceUs = toUs - SLACK_US;
   // A call that fails frees its keys just before it ends.
   const isRecent = (us: number): boolean => us >= sinceUs && us <= toUs + ROUNDING_US;
-  // A lane gives up on a key that is held for long, and frees its other keys.
-  const mayEndLane = (phase: Phase): boolean => laneEndUs(phase) >= sinceUs;
   return (
     isRecent(fromUs) ||
-    (waiting.error === undefined && mayEndLane(waiting)) ||
     // The end of its lease fails the lock call of a pessimistic retry.
     (waiting.error === "WriteConflict" && mayEndLease(waiting, toUs)) ||
     stretches.some(
@@ -109,7 +106,6 @@ function endsAtEvent(waiting: Phase, stretches: readonly Stretch[]): boolean {
           ({ phase }) =>
             phase.kind === "dead" ||
             mayEndLease(phase, toUs) ||
-            mayEndLane(phase) ||
             phase.mayLapse ||
             // A signal frees the keys of a function that goes on.
             [phase.fromUs, phase.toUs, phase.limits?.abortUs ?? Infinity].some(isRecent),

@@ -33,13 +33,10 @@ export class Together implements Workload {
   }
 
   counts(): WorkloadCounts {
-    const all = (name: Exclude<keyof WorkloadCounts, "feed" | "members">): number =>
-      this.sum((part) => part.counts()[name]);
+    const all = (name: Exclude<keyof WorkloadCounts, "feed">): number => this.sum((part) => part.counts()[name]);
     const feed = this.parts.map((part) => part.counts().feed).find((counts) => counts !== undefined);
-    const members = this.parts.map((part) => part.counts().members).find((counts) => counts !== undefined);
     return {
       ...(feed && { feed }),
-      ...(members && { members }),
       acknowledged: all("acknowledged"),
       acknowledgedHottest: all("acknowledgedHottest"),
       open: all("open"),

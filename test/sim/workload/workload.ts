@@ -16,8 +16,6 @@ export interface WorkloadCounts {
   readonly staleReads: number;
   /** The changes that readers of the feed have accepted, and the ends of subscriptions by reason. */
   readonly feed?: Readonly<Record<string, number>>;
-  /** How often the members of groups have had each habit and each end; see lanes/crowd.ts. */
-  readonly members?: Readonly<Record<string, number>>;
 }
 
 export interface Workload {

@@ -49,14 +49,6 @@ export function requestOf(
         isChecked: false,
         additions: new Map([[1, [plus(1, { min: 0, ttlSeconds: 60 })]]]),
       }),
-    group: () => {
-      const locks = [first, key].map((it) => ({ op: kvrpcpb.Op.Lock, key: it }));
-      const members = [0, 1].map((index) => [{ index, value, expiresTs: 0n }]);
-      return link.packGroupWrite({
-        carrier: checkedRequestOf(wireContext, first, {}, id, { mutations: locks }),
-        members,
-      });
-    },
     countAdds: () => link.packRead({ context, ts: undefined, keys: [first, key] }),
     checkedWrite: () => checkedRequestOf(wireContext, first, { keys: [key] }, startTs),
     check: () => {

@@ -4,7 +4,6 @@ import { assert } from "../../../base/index.js";
 import type { IsolationName } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
-import type { Seat } from "../lane/seat.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { type KnownValues, SnapshotReader } from "../snapshot_reader.js";
 import type { Guard } from "./guard.js";
@@ -18,8 +17,6 @@ export interface IsolationTerms {
   readonly guard: Guard | undefined;
   /** Values that were prefetched at `startTs`. */
   readonly known: KnownValues | undefined;
-  /** Only for the member of a group, whose commit checks all reads. */
-  readonly seat: Seat | undefined;
 }
 
 export class Isolation {
@@ -37,15 +34,15 @@ export class Isolation {
   #checked: ReadSet | undefined;
 
   constructor(terms: IsolationTerms, context: TxnClientContext, resolver: LockResolver) {
-    const { guard, isPessimistic, known, level, seat, startTs } = terms;
+    const { guard, isPessimistic, known, level, startTs } = terms;
     this.#level = level;
     this.#context = context;
     this.#resolver = resolver;
     this.#guard = guard;
-    this.isSerializable = level === "serializable" || seat !== undefined;
+    this.isSerializable = level === "serializable";
     this.reads = this.isSerializable || (isPessimistic && level === "snapshot") ? new ReadSet() : undefined;
     this.seen = this.reads ?? new ReadSet();
-    this.snapshot = seat?.reader(this.seen) ?? this.readerAt(startTs, known);
+    this.snapshot = this.readerAt(startTs, known);
   }
 
   /** Returns the snapshot of a read that begins now. */
@@ -68,11 +65,6 @@ export class Isolation {
   guardBy(guard: Guard): void {
     assert(this.#guard === undefined, "a transaction has one guard");
     this.#guard = guard;
-  }
-
-  /** Whether a group can give it the same guarantees. */
-  get allowsGroup(): boolean {
-    return this.#level !== "readCommitted" && this.#guard === undefined;
   }
 
   /** Throws if the client already knows that the guard fails. */

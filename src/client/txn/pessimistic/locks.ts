@@ -80,10 +80,6 @@ export class PessimisticLocks {
     return new Set(this.#locked.keys());
   }
 
-  get lockedKeys(): Uint8Array[] {
-    return [...this.#locked.values()];
-  }
-
   /**
    * Holds GC back for locks that are older than the transaction's snapshot. Stores refuse a start_ts that GC has
    * passed.

@@ -13,16 +13,13 @@ import { mapKey } from "../../arguments.js";
 import { ClientError } from "../../errors.js";
 import { RETRY_LOCK_TTL_MS, TXN_CLIENT_DEFAULTS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
-import type { CommitMutation } from "../commit/plan.js";
+import type { Keyed } from "../../region/chunks.js";
 import type { TxnClientContext } from "../context.js";
 import { shareOf, storeParts } from "../direct/routes.js";
 import { isRetryable, WriteConflictError } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { PessimisticLocks } from "../pessimistic/locks.js";
 import type { KnownValues } from "../snapshot_reader.js";
-
-/** The callers of a group come back together, and would all but one conflict again. */
-const SHARED_MEMORY_MS = 50;
 
 export interface WantedLocks {
   /** Distinct, and not empty. */
@@ -63,7 +60,7 @@ export async function lockThenBegin(
       return await attempt({ ...wanted, keys }, context, resolver, op);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      if (!isRetryable(error)) throw explained(error, keys, context);
+      if (!isRetryable(error)) throw explained(error, keys[0] as Uint8Array, keys.length, context);
       // The pause lets the other transaction get ahead.
       await op.wait("txnLockFast", error.withoutRemedy);
     }
@@ -71,9 +68,7 @@ export async function lockThenBegin(
 }
 
 /** Rewrites Timeout and Aborted to say that nothing was written, which their usual remedy leaves open. */
-export function explained(error: unknown, wanted: readonly Uint8Array[], { parts }: TxnClientContext): unknown {
-  if (!(error instanceof ClientError)) return error;
-  const [first, count] = [wanted.toSorted(compareBytes)[0] as Uint8Array, wanted.length];
+function explained(error: ClientError, first: Uint8Array, count: number, { parts }: TxnClientContext): ClientError {
   const isTimeout = error.code === "RUTILE:Client:Timeout";
   if (!isTimeout && error.code !== "RUTILE:Client:Aborted") return error;
   const keys = `${quoteKey(parts.mode.fromWire(first))}${count > 1 ? ` and ${count - 1} more` : ""}`;
@@ -101,7 +96,7 @@ async function attempt(
     if (queuesHere) await locks.queueAsRetry(keys[0] as Uint8Array, op);
     const reads = readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     // Other retries make up the queue, so it must fail only a program that has chosen to wait less than the default.
-    const isPerHolder = !isPessimistic || waitMs >= TXN_CLIENT_DEFAULTS.lockWaitMs;
+    const isPerHolder = isPessimistic && waitMs >= TXN_CLIENT_DEFAULTS.lockWaitMs;
     const read = await locks.lockBeforeReading({ keys, leaseMs, isLeaseFixed, waitMs, isPerHolder }, reads, op);
     return { locks, known: read && knownValues(reads, read) };
   } catch (error) {
@@ -130,15 +125,12 @@ function knownValues(keys: readonly Uint8Array[], read: Uint8Array): KnownValues
 }
 
 /**
- * Throws WriteConflict if retries of this client hold or wait for the key of one of the `writes`, or a group has just
- * used it. That only saves a request: nothing has been sent, and the next attempt queues for that key.
+ * Throws WriteConflict if retries of this client hold or wait for the key of one of the `writes`. The store would
+ * report the same conflict, so this only saves a request: nothing has been sent, and the next attempt queues for that
+ * key.
  */
-export function checkNoQueue(writes: readonly CommitMutation[], { parts, retrying, sharedMs }: TxnClientContext): void {
-  if (retrying.isEmpty && sharedMs.size === 0) return;
-  const sinceMs = parts.time.nowMs() - SHARED_MEMORY_MS;
-  const isWanted = (key: Uint8Array): boolean =>
-    retrying.has(key) || (sharedMs.get(mapKey(key)) ?? -Infinity) > sinceMs;
-  const key = writes.find((it) => !it.additions && isWanted(it.key))?.key;
+export function checkNoQueue(writes: readonly Keyed[], { parts, retrying }: TxnClientContext): void {
+  const key = writes.find((it) => retrying.has(it.key))?.key;
   if (key !== undefined)
     throw new WriteConflictError(parts.mode.fromWire(key), 0n, 0n, "locked by another transaction");
 }

@@ -12,14 +12,11 @@ import { BACKOFFS, type Backoffer, backoffMs } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
 import { DeadlockError, isRetryable, WriteConflictError } from "../errors.js";
 import { explainLostRead } from "../isolation/lost_read.js";
-import { placeOf } from "../lane/group.js";
-import type { Lanes } from "../lane/lanes.js";
-import { Seat } from "../lane/seat.js";
 import type { LockResolver } from "../lock/resolver.js";
-import type { Opening, OpenTransaction } from "../open_transaction.js";
+import type { OpenTransaction } from "../open_transaction.js";
 import { explainOwnLock } from "../order/own_calls.js";
 import { type FailedAttempt, KeyChoice } from "./key_choice.js";
-import { explained, lockThenBegin, type WantedLocks } from "./locked_start.js";
+import { type LockedStart, lockThenBegin } from "./locked_start.js";
 import { isOwnConflict, OutsideWrites } from "./outside_writes.js";
 
 /** A transaction with a conflict is logged if it has taken this long in total. */
@@ -37,10 +34,6 @@ const SHORT_FUNCTION_MS = LEASE.leastMs / LEASE.attempts;
  * pauses. One conflict does not show that others keep writing, so it takes `leastAttempts` of them.
  */
 const FUTILE = { ms: 5000, leastAttempts: 2 };
-/** The attempts that a transaction may make in groups. */
-const RIDES_MAX = 3;
-/** A shorter wait is an error of rounding. */
-const ROUNDING_MS = 0.001;
 
 export class Retries {
   runs = 0;
@@ -49,12 +42,10 @@ export class Retries {
   readonly #options: TransactionOptions;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
-  readonly #lanes: Lanes;
   readonly #beganMs: number;
   #choice: KeyChoice | undefined;
   #retriesLeft: number;
   #expiries = 0;
-  #mayRide = true;
   /** The duration on which the lease is based. */
   #firstAttemptMs = 0;
   /**
@@ -68,13 +59,10 @@ export class Retries {
   #leaseMs = 0;
   #attemptBeganMs = 0;
   #workMs = 0;
-  /** How long its function has waited for anything but its reads. */
-  #idleMs = 0;
   #isComplete = false;
   #outside: OutsideWrites | undefined;
 
-  constructor(options: TransactionOptions, context: TxnClientContext, resolver: LockResolver, lanes: Lanes) {
-    this.#lanes = lanes;
+  constructor(options: TransactionOptions, context: TxnClientContext, resolver: LockResolver) {
     this.#options = options;
     this.#context = context;
     this.#resolver = resolver;
@@ -96,7 +84,6 @@ export class Retries {
     this.runs++;
     this.#isComplete = false;
     this.#attemptBeganMs = this.#nowMs();
-    const beganMs = this.#context.taskMs();
     this.#outside = new OutsideWrites(this.#context);
     const stopLease = attempt.hasLockedInAdvance ? this.#startLease(attempt) : undefined;
     try {
@@ -105,16 +92,15 @@ export class Retries {
       return result;
     } finally {
       stopLease?.();
-      this.#idleMs = (attempt.commitBeganMs ?? this.#context.taskMs()) - beganMs - attempt.isolation.snapshot.waitedMs;
       this.#workMs = this.#nowMs() - this.#attemptBeganMs;
     }
   }
 
   /**
-   * Waits until the next attempt can start after `last` has failed with `thrown`. Returns its locks or its seat, if it
-   * has any. Throws the error for the program if no attempt follows, and on the timeout or signal of the options.
+   * Waits until the next attempt can start after `last` has failed with `thrown`. Returns its locks, or undefined if it
+   * takes none. Throws the error for the program if no attempt follows, and on the timeout or signal of the options.
    */
-  async next(last: OpenTransaction, thrown: unknown): Promise<Pick<Opening, "seat" | "start">> {
+  async next(last: OpenTransaction, thrown: unknown): Promise<LockedStart | undefined> {
     this.#outside?.end();
     if (isOwnConflict(thrown)) throw thrown;
     const error = last.deferredConflict ?? thrown;
@@ -129,11 +115,7 @@ export class Retries {
     if (!this.#isMeasured) this.#firstAttemptMs = Math.max(this.#firstAttemptMs, beganMs - this.#attemptBeganMs);
     this.#isMeasured ||= this.#isComplete || this.#expiries > 0;
     try {
-      const op = this.#context.newOp(this.#options);
-      const wanted = await this.#wantedAfter(failed, last.firstReads, this.#choice, op);
-      const admitted = wanted && (await this.#ride(last, wanted, op));
-      if (admitted instanceof Seat) return { seat: admitted };
-      return { start: admitted ?? (wanted && (await lockThenBegin(wanted, this.#context, this.#resolver, op))) };
+      return await this.#lockFor(failed, last.firstReads, this.#choice);
     } finally {
       this.waitedMs += this.#nowMs() - beganMs;
     }
@@ -173,28 +155,13 @@ export class Retries {
     throw error;
   }
 
-  /** Waits in a lane, unless the transaction must go alone. */
-  #ride(last: OpenTransaction, wanted: WantedLocks, op: Backoffer): ReturnType<Lanes["enter"]> | undefined {
-    const context = this.#context;
-    const isSlow = last.seat?.isUnfit ?? (this.#idleMs > ROUNDING_MS || this.#workMs >= LEASE.leastMs);
-    // Its last attempts are its own, so that no other member can use them up.
-    this.#mayRide &&= !isSlow && this.runs <= RIDES_MAX && this.#retriesLeft > 0;
-    const work = this.#mayRide ? last.work : undefined;
-    const place = work && placeOf(work, context);
-    if (work === undefined || place === undefined) return undefined;
-    return this.#lanes.enter({ wanted, place, lastTs: last.isolation.snapshot.ts }, op).catch((error: unknown) => {
-      throw explained(error, wanted.keys, context);
-    });
-  }
-
-  /** Pauses if that is due. Returns the locks of the next attempt, if it takes any. */
-  async #wantedAfter(
+  async #lockFor(
     last: FailedAttempt,
     reads: readonly Uint8Array[],
     choice: KeyChoice,
-    op: Backoffer,
-  ): Promise<WantedLocks | undefined> {
+  ): Promise<LockedStart | undefined> {
     const [context, options, { isPessimistic }] = [this.#context, this.#options, last];
+    const op = context.newOp(options);
     const chosen = this.#takesLocks ? await choice.after(last, op) : undefined;
     // Locks do not cover a key that differs in each attempt. A random pause keeps the same transactions from
     // conflicting again.
@@ -202,7 +169,7 @@ export class Retries {
     if (chosen === undefined || chosen.keys.length === 0) return undefined;
     const grownMs = Math.max(LEASE.leastMs, LEASE.attempts * this.#firstAttemptMs) * 2 ** this.#expiries;
     this.#leaseMs = chosen.locksReads ? LEASE.leastMs : grownMs;
-    return {
+    const wanted = {
       keys: chosen.keys,
       leaseMs: this.#leaseMs,
       isLeaseFixed: chosen.locksReads,
@@ -214,6 +181,7 @@ export class Retries {
       ttlMinMs: last.isFirst ? 0 : this.#leaseMs,
       queuesHere: !isPessimistic,
     };
+    return lockThenBegin(wanted, context, this.#resolver, op);
   }
 
   /** Returns the function to call when the attempt's function has ended. */

@@ -38,7 +38,7 @@ export interface PrewriteTerms {
   readonly isFirstPhase?: boolean;
 }
 
-type AddTerms = Pick<AddCall, "additions" | "hasExpiries" | "members" | "timestamps">;
+type AddTerms = Pick<AddCall, "additions" | "hasExpiries" | "timestamps">;
 
 const RESOLVED = Promise.resolve();
 
@@ -103,19 +103,18 @@ export class DirectCommits {
     return isLocked ? { kind: "written", commitTs: startTs + 1n } : outcomeOf(reply);
   }
 
-  /** Runs an encoded PrewriteRequest for one phase whose adds the store evaluates, or that carries a group. */
+  /** Runs an encoded PrewriteRequest for one phase whose adds the store evaluates. */
   async add(bytes: Uint8Array, terms: AddTerms, reads: CheckedReads | undefined): Promise<WriteOutcome> {
     const { txn } = this.storage;
     const parsed = this.decode(bytes, undefined);
     if (parsed === undefined) return WRITE_DECLINED;
     const { ctx, request: prewrite } = parsed;
-    const indexes = [...terms.additions.keys(), ...terms.members.flat().map(({ index }) => index)];
     const isValid =
       prewrite.tryOnePc &&
       !prewrite.useAsyncCommit &&
       prewrite.mutations.every(({ op }) => op !== "sharedLock") &&
-      indexes.length > 0 &&
-      indexes.every((index) => prewrite.mutations[index] !== undefined);
+      terms.additions.size > 0 &&
+      [...terms.additions.keys()].every((index) => prewrite.mutations[index] !== undefined);
     if (!isValid) return WRITE_DECLINED;
     const check = reads && (await txn.checkOf(ctx, encodedReads(reads, prewrite.startTs)));
     const reply = await txn.adds.commit({ ctx, prewrite, check, ...terms });
@@ -124,8 +123,6 @@ export class DirectCommits {
     if (typeof outcome === "bigint") return { kind: "written", commitTs: outcome };
     if (outcome.kind === "sumRefused")
       return { kind: "unchanged", key: outcome.key, seen: { value: outcome.value, expiresTs: 0n, ts: 0n } };
-    if (outcome.kind === "keyIsLocked" && terms.members.length > 0)
-      return { kind: "locked", error: encodedError(outcome) };
     const isConflict = outcome.kind === "writeConflict" || outcome.kind === "alreadyExist";
     return isConflict ? { kind: "conflict", error: encodedError(outcome) } : WRITE_DECLINED;
   }

@@ -22,7 +22,6 @@ import {
   checkedWriteOf,
   checkRequestOf,
   DECLINED,
-  groupWriteOf,
   type LinkCaller,
   type LinkResponse,
   lockReadOf,
@@ -46,7 +45,7 @@ import {
   type WriteOutcome,
   writeOf,
 } from "../../../rpc/link/index.js";
-import { type AddCall, newExecDetails } from "../../storage/index.js";
+import { newExecDetails } from "../../storage/index.js";
 import { unavailable } from "../grpc_status.js";
 import { type Answer, answered, isStatus, type RpcContext, type Served } from "../rpc.js";
 import { encodedKeys } from "../txn/requests.js";
@@ -124,23 +123,12 @@ export class DirectCalls {
     return isTooMuch(reads) ? DECLINED : this.writeIf(write, reads);
   }
 
-  add(bytes: Uint8Array): Promise<LinkResponse> {
+  async add(bytes: Uint8Array): Promise<LinkResponse> {
     const { additions, isChecked, write: given } = addingWriteOf(bytes);
-    return this.inRound(isChecked ? checkedWriteOf(given) : { write: given }, { additions, members: [] });
-  }
-
-  group(bytes: Uint8Array): Promise<LinkResponse> {
-    const { carrier, members } = groupWriteOf(bytes);
-    return this.inRound(checkedWriteOf(carrier), { additions: new Map(), members });
-  }
-
-  private async inRound(
-    { reads, write }: { readonly write: Uint8Array; readonly reads?: CheckedReads },
-    content: Pick<AddCall, "additions" | "members">,
-  ): Promise<LinkResponse> {
+    const { reads, write } = isChecked ? checkedWriteOf(given) : { reads: undefined, write: given };
     const { hasExpiries, prewrite, startTs } = writeOf(write);
     if (startTs === undefined || (reads && isTooMuch(reads))) return DECLINED;
-    const terms = { hasExpiries, timestamps: this.timestampsOrNone, ...content };
+    const terms = { additions, hasExpiries, timestamps: this.timestampsOrNone };
     return answerOf(await this.commits.add(stamped(prewrite, startTs), terms, reads));
   }
 

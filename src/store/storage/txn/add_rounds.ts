@@ -11,7 +11,7 @@
  * - The guards are tentative (see Lock): they precede the rules, and one guard stands for all adds to its key.
  */
 import { assert, compareBytes, latin1, MIB, ok } from "../../../base/index.js";
-import { keyFromRaw, LOCK_TYPE, type Lock, newLock, tsAfterMembers } from "../../../format/codec/index.js";
+import { keyFromRaw, LOCK_TYPE, type Lock, newLock } from "../../../format/codec/index.js";
 import type { AddingCommit, LockInfo } from "../../txn/index.js";
 import type { AddRates } from "../lock/add_rates.js";
 import type { CommitDelay } from "../lock/commit_delay.js";
@@ -232,24 +232,17 @@ export class AddRounds {
  * without timestamps above `maxTs`.
  */
 async function stamp(members: readonly Member[], maxTs: bigint): Promise<(AddingCommit | AddReply)[] | undefined> {
-  const calls = members.map(({ call }) => call);
-  const lastOf = (call: AddCall, commitTs: bigint): bigint => tsAfterMembers(commitTs, call.members.length);
-  const count = calls.reduce((sum, call) => lastOf(call, sum + 1n), 0n);
   // An ordinary 1PC may have committed at the timestamp that PD issues next, so that one is left out.
-  const lastTs = await calls[0]?.timestamps(Number(count) + 1);
-  if (lastTs === undefined || lastTs - count < maxTs) return undefined;
-  let takenTs = lastTs - count;
-  const commits = calls.map((call): AddingCommit => {
-    const [{ additions, hasExpiries, members: carried, prewrite }, commitTs] = [call, takenTs + 1n];
-    takenTs = lastOf(call, commitTs);
-    return { prewrite, additions, members: carried, hasExpiries, commitTs };
-  });
-  const failures = calls.some(({ check }) => check)
-    ? await Promise.all(
-        calls.map(async (call, i) => call.check?.at(lastOf(call, (commits[i] as AddingCommit).commitTs))),
-      )
+  const lastTs = await members[0]?.call.timestamps(members.length + 1);
+  const firstTs = (lastTs ?? 0n) - BigInt(members.length - 1);
+  if (lastTs === undefined || firstTs <= maxTs) return undefined;
+  const tsOf = (i: number): bigint => firstTs + BigInt(i);
+  const failures = members.some(({ call }) => call.check)
+    ? await Promise.all(members.map(async ({ call }, i) => call.check?.at(tsOf(i))))
     : [];
-  return commits.map((commit, i) => failures[i] ?? commit);
+  return members.map(({ call: { additions, hasExpiries, prewrite } }, i) => {
+    return failures[i] ?? { prewrite, additions, hasExpiries, commitTs: tsOf(i) };
+  });
 }
 
 /** Without a TTL, a reader that checks this transaction waits only for the round, even if that refuses it. */

@@ -129,10 +129,8 @@ const COMMAND_OVERHEAD_BYTES = 512;
 const ADDITION_BYTES = 128;
 
 /** As `requestBytes`, for one commit of a round of adds. */
-export function addingBytes({ additions, members, prewrite }: Omit<AddingCommit, "commitTs">): number {
+export function addingBytes({ additions, prewrite }: Pick<AddingCommit, "additions" | "prewrite">): number {
   let bytes = requestBytes(prewrite, []);
-  for (const { index, value } of members.flat())
-    bytes += (prewrite.mutations[index]?.key.length ?? 0) + (value?.length ?? 0) + 64;
   for (const { length } of additions.values()) bytes += length * ADDITION_BYTES;
   return bytes;
 }

@@ -2,8 +2,6 @@
  * A round of transactions that add to counters. Each commits in one phase, at a timestamp of its own, and sees the sums
  * of those before it. All share one write. Only the keys that they add to may occur in more than one of them.
  *
- * One of them may carry a group of transactions instead (client/txn/lane). Its checks stand for theirs.
- *
  * The caller has guarded all keys and then taken the timestamps (storage/txn/add_rounds.ts), so max_ts plays no part.
  */
 import { err, latin1, ok, type Result } from "../../../base/index.js";
@@ -15,13 +13,11 @@ import {
   keyToRaw,
   type Lock,
   newWrite,
-  SHORT_VALUE_MAX_BYTES,
   TS_MAX,
-  tsAfterMembers,
   tsPhysical,
   WRITE_TYPE,
 } from "../../../format/codec/index.js";
-import { belowSafePoint, type Modify, type MvccReader, type MvccTxn, type ReleasedLock } from "../../mvcc/index.js";
+import { belowSafePoint, type Modify, type MvccReader, type ReleasedLock } from "../../mvcc/index.js";
 import { isRollbackOf, writeConflict } from "../actions/constraint.js";
 import { prewriteKey } from "../actions/prewrite.js";
 import { newPrewriteKey, type PrewriteProps } from "../actions/prewrite_state.js";
@@ -29,7 +25,7 @@ import { PrewriteTxn } from "../actions/prewrite_txn.js";
 import type { ProcessContext, TxnCommand, WriteResult } from "../command.js";
 import type { ConcurrencyManager } from "../concurrency_manager.js";
 import type { TxnError } from "../errors.js";
-import type { AddingCommit, AddRefusal, AddResult, CarriedVersion, Mutation, PrewriteRequest } from "../requests.js";
+import type { AddingCommit, AddRefusal, AddResult, Mutation } from "../requests.js";
 import { propsOf } from "./prewrite.js";
 import { withReader } from "./with_reader.js";
 
@@ -95,24 +91,20 @@ class AddRound {
   }
 
   /** A transaction that is refused changes nothing. Its sums come last: a conflict or a duplicate takes precedence. */
-  private commit({ additions, commitTs, hasExpiries, members, prewrite }: AddingCommit): AddRefusal | undefined {
+  private commit({ additions, commitTs, hasExpiries, prewrite }: AddingCommit): AddRefusal | undefined {
     const { forUpdateTs, maxCommitTs, minCommitTs, mutations, startTs } = prewrite;
     if (commitTs <= startTs || commitTs <= forUpdateTs || commitTs < minCommitTs)
       return { kind: "maxTimestampNotSynced", startTs };
-    if (maxCommitTs !== 0n && tsAfterMembers(commitTs, members.length) > maxCommitTs)
+    if (maxCommitTs !== 0n && commitTs > maxCommitTs)
       return { kind: "commitTsTooLarge", startTs, minCommitTs: commitTs, maxCommitTs };
     const tooEarly = belowSafePoint(this.reader.snapshot, startTs);
     if (tooEarly !== undefined) return tooEarly;
     const txn = new GuardedTxn(startTs, this.context.concurrencyManager, commitTs);
     const props = propsOf(prewrite);
-    // A carrier needs no record of its own where a member writes one, unless it has a lock to remove.
-    const checks = new GuardedTxn(startTs, this.context.concurrencyManager, commitTs);
-    const carried = new Set(members.flat().map(({ index }) => index));
     for (const [i, given] of mutations.entries()) {
       if (additions.has(i)) continue;
       const mutation = hasExpiries ? expiringFrom(given, commitTs) : given;
-      const isOnlyChecked = carried.has(i) && mutation.pessimisticAction !== "doPessimisticCheck";
-      const done = prewriteKey(isOnlyChecked ? checks : txn, this.reader, props, mutation, undefined);
+      const done = prewriteKey(txn, this.reader, props, mutation, undefined);
       if (!done.ok) return done.error;
       if (done.value === 0n) return { kind: "invalidRequest", message: "the transaction has prewritten a key" };
     }
@@ -135,8 +127,6 @@ class AddRound {
     }
     for (const [state, sum] of sums) state.newest = sum;
     for (const lock of txn.commitOnePc(commitTs)) this.released.push(lock);
-    for (const [i, versions] of members.entries())
-      putVersions(txn.mvcc, versions, prewrite, tsAfterMembers(commitTs, i + 1));
     for (const modify of txn.mvcc.modifies) this.modifies.push(modify);
     return undefined;
   }
@@ -162,23 +152,6 @@ class AddRound {
     state = { lock: reader.loadLock(key), recordTs: reader.seekWrite(key, TS_MAX)?.commitTs ?? 0n, newest };
     this.added.set(name, state);
     return state;
-  }
-}
-
-function putVersions(
-  mvcc: MvccTxn,
-  versions: readonly CarriedVersion[],
-  { mutations, txnSource }: PrewriteRequest,
-  commitTs: bigint,
-): void {
-  const startTs = commitTs - 1n;
-  for (const { expiresTs, index, value } of versions) {
-    const { key } = mutations[index] as Mutation;
-    const isLong = value !== undefined && value.length > SHORT_VALUE_MAX_BYTES;
-    if (isLong) mvcc.putValue(key, startTs, value);
-    const content = value && { shortValue: isLong ? undefined : value, expiresTs };
-    const type = value ? WRITE_TYPE.put : WRITE_TYPE.delete;
-    mvcc.putWrite(key, commitTs, newWrite({ type, startTs, txnSource, ...content }));
   }
 }
 

@@ -32,7 +32,6 @@ const RIGHTS: Record<DirectName, "read" | "write"> = {
   lockRead: "write",
   checkedWrite: "write",
   add: "write",
-  group: "write",
 };
 
 function rulesFor(more: object, isV2: boolean): AccessRules {
