@@ -59,12 +59,12 @@ function scoreOf(stats: StoreStatus | undefined, sizeMiB: number, deltaMiB: numb
 
 /**
  * Returns the free GiB after a change by `deltaMiB`, at the store's own ratio of disk space to size. PD ignores one
- * that at least halves or doubles the used space, so a large region would move back and forth. Here it counts in full.
+ * that at least halves or doubles the used space, so a large region would move back and forth. Here a decrease always
+ * counts, which rules that out. The ratio of a nearly empty store says nothing about a large increase.
  */
 function availableAfter(stats: StoreStatus | undefined, sizeMiB: number, deltaMiB: number): number {
   const available = Number(stats?.available ?? 0n) / GIB;
   const used = Number(stats?.usedSize ?? 0n) / GIB;
-  const scaled = used + (used * deltaMiB) / sizeMiB;
-  const change = scaled > used / 2 && scaled < used * 2 ? scaled - used : Math.max(-used, (deltaMiB * MIB) / GIB);
-  return Math.max(0, available - change);
+  const ratio = sizeMiB > 0 && deltaMiB < sizeMiB ? used / sizeMiB : MIB / GIB;
+  return Math.max(0, available - Math.max(-used, deltaMiB * ratio));
 }

@@ -1,4 +1,4 @@
-/** Whether a store has room for a large region. PURE. */
+/** Whether a store has room for more replicas. PURE. */
 import { MIB } from "../../base/index.js";
 import { type BasicCluster, balanceSize, type Id, type RegionInfo, type StoreInfo } from "../core/index.js";
 import type { Influence } from "./influence.js";
@@ -9,13 +9,14 @@ export const USUAL_REGION_MAX_MIB = 384;
 
 /**
  * Returns whether a store lacks the space for a snapshot's file and its data. What `isLowSpace` leaves free is enough
- * only for a region of the usual size.
+ * only for one region of the usual size.
  */
 export function lacksRoom({ stats }: StoreInfo, sizeMiB: number, arrivingMiB = 0): boolean {
-  return sizeMiB > USUAL_REGION_MAX_MIB && Number(stats?.available ?? Infinity) < 2 * (sizeMiB + arrivingMiB) * MIB;
+  const sumMiB = sizeMiB + arrivingMiB;
+  return sumMiB > USUAL_REGION_MAX_MIB && Number(stats?.available ?? Infinity) < 2 * sumMiB * MIB;
 }
 
-/** The large replicas that a store's last report of its free space may not include. */
+/** The replicas that a store's last report of its free space may not include. */
 export class Arrivals {
   private readonly claims = new Map<Id, { readonly operator: Operator; readonly sizeMiB: number }[]>();
 
@@ -23,7 +24,7 @@ export class Arrivals {
   note(operator: Operator, influence: Influence, basic: BasicCluster): void {
     for (const id of influence.storeIds()) {
       const [store, sizeMiB] = [basic.getStore(id), influence.of(id).regionSizeMiB];
-      if (store && sizeMiB > USUAL_REGION_MAX_MIB) this.claims.set(id, [...this.open(store), { operator, sizeMiB }]);
+      if (store && sizeMiB > 0) this.claims.set(id, [...this.open(store), { operator, sizeMiB }]);
     }
   }
 

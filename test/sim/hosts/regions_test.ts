@@ -106,22 +106,25 @@ test("halves stay apart while a small store goes in and out of low space", async
 });
 
 test("a Region that is a large part of a small disk does not move back and forth", async () => {
-  const cluster = new TablesCluster(seed, 700);
-  cluster.disksMiB = Array(4).fill(10_240);
-  await cluster.begin("abc");
-  await cluster.add("d");
-  await cluster.settle();
+  for (const diskRatio of [1, 3]) {
+    const cluster = Object.assign(new TablesCluster(seed, 700), { diskRatio, disksMiB: Array(4).fill(10_240) });
+    await cluster.begin("abc");
+    await cluster.add("d");
+    await cluster.settle();
+  }
 });
 
 test("the copies under way count against the room of a store", async () => {
-  const cluster = new TablesCluster(seed, 6000);
-  cluster.disksMiB = [1e5, 1e5, 1e5, 3300];
-  await cluster.begin("abc", 4);
-  await cluster.remove(cluster.storesOn("c"), true);
-  await cluster.add("d");
-  await cluster.run(10 * MINUTE_MS);
-  const held = cluster.sizes.at(-1) as number;
-  assert.ok(held > 0 && held < 3300, `${held} MiB`);
+  for (const diskMiB of [1400, 2000, 3300]) {
+    const cluster = new TablesCluster(seed, 6000);
+    cluster.disksMiB = [1e5, 1e5, 1e5, diskMiB];
+    await cluster.begin("abc", 4);
+    await cluster.remove(cluster.storesOn("c"), true);
+    await cluster.add("d");
+    await cluster.run(10 * MINUTE_MS);
+    const held = cluster.sizes.at(-1) as number;
+    assert.ok(held > 0 && held < diskMiB, `${held} MiB`);
+  }
 });
 
 test("a Region is halved if a store that holds it has no room for its snapshot", async () => {

@@ -51,6 +51,8 @@ export class TablesCluster extends HostsCluster {
   others: { readonly speed?: number; readonly freeMiB?: number } = {};
   /** The capacity of each store's disk, which its replicas fill. */
   disksMiB: readonly number[] = [];
+  /** Disk space for each MiB of a replica. */
+  diskRatio = 1;
   private readonly watches = new Map<number, { readonly watch: LoadWatch; nowMs: number; calls: number }>();
 
   constructor(
@@ -141,7 +143,7 @@ export class TablesCluster extends HostsCluster {
 
   private diskOf(storeId: number): Partial<StoreStatus> {
     const at = [...this.stores.keys()].indexOf(storeId);
-    const [capacity, used] = [this.disksMiB[at], (this.sizes[at] ?? 0) + 20];
+    const [capacity, used] = [this.disksMiB[at], (this.sizes[at] ?? 0) * this.diskRatio + 20];
     const bytes = (mib: number): bigint => BigInt(Math.max(0, mib)) << 20n;
     return capacity ? { capacity: bytes(capacity), usedSize: bytes(used), available: bytes(capacity - used) } : {};
   }
