@@ -4,7 +4,7 @@ import type { KeyRange, KvPair, ScanOptions } from "../../client/index.js";
 import { arrayKeyText } from "../../format/codec/index.js";
 import { PairFilter } from "./pair_filter.js";
 import { collectionFacts } from "./records.js";
-import { likeliestReading, type PrefixReading, readingsOf } from "./typed_keys.js";
+import { collectionReading, likeliestReading, type PrefixReading, readingsOf } from "./typed_keys.js";
 import { ValueTexts } from "./values.js";
 import type { KeysJson, PairJson } from "./web/types.js";
 
@@ -38,14 +38,20 @@ export function arrayOf(key: Uint8Array): { array?: string } {
   return array === undefined ? {} : { array };
 }
 
-/** Returns the first reading of a filter that some key fits. If none does, that of the key which it spells. */
+async function hasKey(scanner: Scanner, { omits: _, ...range }: PrefixReading): Promise<boolean> {
+  for await (const _pair of scanner.scan({ ...range, limit: 1, keyOnly: true })) return true;
+  return false;
+}
+
+/**
+ * Returns the first reading of a filter that some key fits. If none does, the filter stands for a missing record if
+ * its collection has others, and else for the key that it spells.
+ */
 async function readingIn(scanner: Scanner, typed: Uint8Array): Promise<PrefixReading> {
   const readings = readingsOf(typed);
-  for (const reading of readings.length > 1 ? readings : []) {
-    const { omits: _, ...range } = reading;
-    for await (const _pair of scanner.scan({ ...range, limit: 1, keyOnly: true })) return reading;
-  }
-  return likeliestReading(typed);
+  for (const reading of readings.length > 1 ? readings : []) if (await hasKey(scanner, reading)) return reading;
+  const record = collectionReading(typed);
+  return record && (await hasKey(scanner, { prefix: record.section })) ? record.reading : likeliestReading(typed);
 }
 
 /** Returns where the page begins; undefined if it is the first one of `range`. */

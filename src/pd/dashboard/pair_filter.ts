@@ -4,7 +4,7 @@
  */
 import { utf8Decode } from "../../base/index.js";
 import { arrayKeyText } from "../../format/codec/index.js";
-import { spellingsOf, textsOf } from "./typed_keys.js";
+import { spellingsOf, typedText } from "./typed_keys.js";
 import { searchedText } from "./values.js";
 
 /** A character that is decoded and printed counts as this many searched bytes. It is a guess. */
@@ -13,8 +13,8 @@ const SPACE_AT_PUNCTUATION = /(?<=[[\]{}:,]) | (?=[[\]{}:,])/g;
 
 /** Returns the form in which texts are compared. */
 function folded(text: string): string {
-  const plain = text.toLowerCase().normalize();
-  return plain
+  return text
+    .toLowerCase()
     .replace(/['`‘’‚“”„]/g, '"')
     .replace(/\s+/g, " ")
     .replace(SPACE_AT_PUNCTUATION, "");
@@ -33,7 +33,10 @@ export class PairFilter {
   /** Every pair contains empty bytes. */
   constructor(typed: Uint8Array) {
     this.spellings = spellingsOf(typed);
-    this.texts = textsOf(typed).map(folded);
+    const text = typedText(typed);
+    // Stored text is never normalized: that takes quadratic time on a run of combining marks.
+    const forms = text === undefined ? [] : [text, text.normalize("NFC"), text.normalize("NFD")];
+    this.texts = [...new Set(forms.map(folded))];
   }
 
   fits(key: Uint8Array, value: Uint8Array): boolean {

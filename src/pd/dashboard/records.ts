@@ -19,10 +19,11 @@ const RECORD_BYTES_MAX = 256 * KIB;
 /** More than a table has columns for. */
 const FIELDS_MAX = 100;
 const CELL_LENGTH_MAX = 100;
+/** One line. Columns would also make Node normalize stored text, which can take quadratic time. */
+const CELL_LAYOUT = { depth: 1, maxArrayLength: 10, compact: true, breakLength: Infinity };
 
 function cellOf(value: unknown): string {
-  const text =
-    typeof value === "string" ? value : inspect(value, { depth: 1, maxArrayLength: 10, breakLength: Infinity });
+  const text = typeof value === "string" ? value : inspect(value, CELL_LAYOUT);
   return text.length > CELL_LENGTH_MAX ? `${text.slice(0, CELL_LENGTH_MAX).toWellFormed()} …` : text;
 }
 

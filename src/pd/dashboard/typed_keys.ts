@@ -37,6 +37,9 @@ const STRING = /(["'`])((?:\\.|(?!\1)[^\\])*)(\1|$)/gs;
 /** Bytes as Node prints them. A string is matched too, so that its content stays as it is. */
 const NODE_BYTES = /"(?:\\.|[^"\\])*"|<Buffer ([\da-f ]*)>|Uint8Array\(\d+\) \[([\d,\s]*)\]/g;
 
+/** What may follow the last part of an array. The lookbehind keeps the search linear on a long run of spaces. */
+const ARRAY_END = /(?<![\s,…\]])[\s,…\]]+$/;
+
 const HEX = /^0x((?:[\da-f]{2})+)$/i;
 
 /** Phones and word processors curl quotes. A string in double quotes may have a curly apostrophe of its own. */
@@ -79,9 +82,7 @@ function begunArray(text: string): BegunArray | undefined {
     stem = string;
     return "";
   });
-  const inner = withHexBytes(json)
-    .slice(1)
-    .replace(/[\s,…\]]+$/, "");
+  const inner = withHexBytes(json).slice(1).replace(ARRAY_END, "");
   const parts = inner === "" && stem !== undefined ? [] : parseArrayKey(`[${inner}]`);
   return parts && { parts, stem };
 }
@@ -124,6 +125,11 @@ function textOf(typed: Uint8Array): string | undefined {
   return text.trim() !== "" && equalBytes(utf8(text), typed) ? text : undefined;
 }
 
+/** Returns the text that was typed, without the space around it; undefined for bytes that are no text. */
+export function typedText(typed: Uint8Array): string | undefined {
+  return textOf(typed)?.trim();
+}
+
 function distinct(keys: readonly Uint8Array[]): Uint8Array[] {
   return [...new Map(keys.map((key) => [toHex(key), key])).values()];
 }
@@ -135,17 +141,9 @@ export function spellingsOf(typed: Uint8Array): Uint8Array[] {
   return distinct([typed, shownBytes(text), ...arraysOf(text).map((array) => encodeArrayKey(partsOf(array)))]);
 }
 
-/** Returns the texts that typed bytes may stand for: themselves, and the text that the dashboard shows that way. */
-export function textsOf(typed: Uint8Array): string[] {
-  const text = textOf(typed)?.trim();
-  if (text === undefined) return [];
-  const shown = HEX.test(text) ? undefined : textOf(shownBytes(text));
-  return [...new Set([text, shown ?? text])];
-}
-
 /** Returns the prefixes that typed bytes may stand for, in the order in which to try them. */
 export function readingsOf(typed: Uint8Array): PrefixReading[] {
-  const text = textOf(typed)?.trim();
+  const text = typedText(typed);
   if (text === undefined) return [{ prefix: typed }];
   const shown = quotingsOf(text).map(shownBytes);
   // Tools print a text that begins with 0x as hex, so hex comes first.
@@ -156,9 +154,16 @@ export function readingsOf(typed: Uint8Array): PrefixReading[] {
   return [...prefixes.map((prefix) => ({ prefix })), ...(arrays.length > 0 ? arrays : stems).map(arrayReading)];
 }
 
+/** Returns the reading of typed bytes as a place in a collection, and the prefix of that section of the collection. */
+export function collectionReading(typed: Uint8Array): { section: Uint8Array; reading: PrefixReading } | undefined {
+  const sections: readonly unknown[] = Object.values(SECTION);
+  const array = arraysOf(typedText(typed) ?? "").find(({ parts }) => sections.includes(parts[1]));
+  return array && { section: encodeArrayKey(array.parts.slice(0, 2)), reading: arrayReading(array) };
+}
+
 /** Returns the prefix that typed bytes most likely stand for. */
 export function likeliestReading(typed: Uint8Array): PrefixReading {
-  const text = textOf(typed)?.trim();
+  const text = typedText(typed);
   if (text === undefined) return { prefix: typed };
   const [array] = arraysOf(text);
   return array === undefined ? { prefix: shownBytes(text) } : arrayReading(array);

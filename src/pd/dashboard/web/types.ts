@@ -80,7 +80,7 @@ export interface OverviewJson {
     /** Missing while every key can be read. */
     readonly unavailable?: UnavailableJson;
     readonly sizeMiB: number;
-    /** Regions by PD's name of what is wrong with them. */
+    /** Regions by PD's name of what is wrong with them. Replicas on lost stores do not count as down or pending. */
     readonly problems: Readonly<Record<string, number>>;
   };
   readonly pauses: readonly { readonly scheduler: string; readonly leftMs: number }[];
@@ -278,6 +278,8 @@ export interface ShownValue {
   readonly valueBytes: number;
   /** Present if a value that is shown alone lacks some of its content. */
   readonly isShortened?: true;
+  /** Present if a value that is shown alone is marked as one of `values`, but has too many items or is damaged. */
+  readonly isUndecoded?: true;
 }
 
 /** As ShownValue, where there may be no value. */

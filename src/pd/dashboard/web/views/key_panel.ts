@@ -7,7 +7,7 @@ import { badge, bytes, type Column, choice, panel, table, textLines, withCommand
 import { count, dateTime, duration, size, textToHex, timeOfTs } from "../text.js";
 import type { MaybeValue, ValueJson, VersionJson } from "../types.js";
 
-const SHORTENED = "The value is shortened. `rutile ctl get KEY` prints the current value of a key in full.";
+const USE_CTL = "`rutile ctl get KEY` prints the current value of a key in full.";
 
 const GONE = {
   expired: "This key has expired. Reads no longer find it.",
@@ -37,11 +37,15 @@ function timeCell(ts: string | undefined): Child {
 }
 
 /** Returns a value that is shown alone: JSON and CBOR indented, unless the reader wants it as it is stored. */
-function wholeValue(page: Page, { decoded, isShortened, value: hex, valueBytes }: MaybeValue): Child {
+function wholeValue(page: Page, { decoded, isShortened, isUndecoded, value: hex, valueBytes }: MaybeValue): Child {
   if (hex === undefined) return "–";
   const lines = page.query.has("stored") ? undefined : (decoded?.split("\n") ?? jsonLines(hex));
   const shown = lines === undefined ? bytes(hex, hex.length / 2, valueBytes) : textLines(lines);
-  return [h("div", { class: "value" }, shown), isShortened && h("small", { class: "label" }, withCommands(SHORTENED))];
+  const lack = isUndecoded ? "The dashboard cannot decode this value." : isShortened && "The value is shortened.";
+  return [
+    h("div", { class: "value" }, shown),
+    lack && h("small", { class: "label" }, withCommands(`${lack} ${USE_CTL}`)),
+  ];
 }
 
 function versionColumns(page: Page, versions: readonly VersionJson[]): readonly Column<VersionJson>[] {
