@@ -4,7 +4,7 @@ import type { Client } from "../../client/index.js";
 import type { TxnAdmin } from "../../client/internal.js";
 import type { KeyKind, KeyPart } from "../../format/codec/index.js";
 import { FLOW_KINDS, type Json, type PdView } from "../index.js";
-import { DIVIDED_ROWS, dividedHeat, HOT_MS, hottestOf, regionHeat } from "./heat.js";
+import { DIVIDED_ROWS, dividedHeat, HOT_MS, hottestOf, mayBeCut, regionHeat, withCutsMarked } from "./heat.js";
 import { withKeyNames } from "./key_names.js";
 import type { KeyQuery } from "./key_search.js";
 import type { KeyPlace, KeyReader } from "./keys.js";
@@ -90,7 +90,11 @@ async function heat({ http, keys, view }: ApiDeps, query: URLSearchParams): Prom
   const isDivided = isHour && whole.keys.length < DIVIDED_ROWS;
   // Many Regions mean many stores, and an hour of their samples would hold up PD's event loop.
   const path = `/key-load?of=${kind.startsWith("read") ? "read" : "written"}${isDivided ? "" : `&last_ms=${HOT_MS}`}`;
-  const loads = (await http.all<KeyLoadJson>(view.stores(), path)).stores.map(({ value }) => value);
+  const { stores } = await http.all<KeyLoadJson>(view.stores(), path);
+  const versions = stores.some(({ value }) => value?.samples.some(mayBeCut))
+    ? await keys.clusterVersions?.()
+    : undefined;
+  const loads = stores.map(({ id, value }) => value && withCutsMarked(value, versions?.get(id) ?? 0));
   return { ...(isDivided ? dividedHeat(whole, kind, loads) : whole), ...hottestOf(kind, loads) };
 }
 

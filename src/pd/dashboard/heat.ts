@@ -24,7 +24,29 @@ const HOT_ROWS_MAX = 3;
 const HOT_KEYS_MAX = 10;
 export const HOT_MS = 300_000;
 
+/** A store of 0.8.0 cuts a sampled key after so many bytes, and sends no digest. */
+const OLD_SAMPLE_BYTES = 64;
+/** The first cluster version whose stores send digests. */
+const DIGESTS_CLUSTER_VERSION = 3;
+/** Stands for the digest of a cut key that has none. No CRC-32 is negative. */
+const UNKNOWN_DIGEST = -1;
+
 type Loads = readonly (KeyLoadJson | undefined)[];
+
+/** Returns whether only the version of its store tells if a sample is a whole key. */
+export function mayBeCut([, key, , , , digest]: KeySample): boolean {
+  return digest === undefined && key.length === 2 * OLD_SAMPLE_BYTES;
+}
+
+/** Returns the report of a store with a digest on each sample that the store may have cut. */
+export function withCutsMarked(load: KeyLoadJson, clusterVersion: number): KeyLoadJson {
+  if (clusterVersion >= DIGESTS_CLUSTER_VERSION) return load;
+  const samples = load.samples.map((sample): KeySample => {
+    const [ageMs, key, keys, bytes, isRange = false] = sample;
+    return mayBeCut(sample) ? [ageMs, key, keys, bytes, isRange, UNKNOWN_DIGEST] : sample;
+  });
+  return { ...load, samples };
+}
 
 function samplesOf(loads: Loads, lastMs: number): KeySample[] {
   return loads.flatMap((load) => load?.samples ?? []).filter(([ageMs]) => ageMs < lastMs);
@@ -34,7 +56,10 @@ function amountOf([, , keys, bytes]: KeySample, kind: FlowKind): number {
   return kind.endsWith("Bytes") ? bytes : keys;
 }
 
-/** Returns the hot keys, the hottest first. A range says nothing about the key at which it begins. */
+/**
+ * Returns the hot keys, the hottest first. A range says nothing about the key at which it begins, and cut samples
+ * without a digest may all be different keys.
+ */
 function hotKeys(
   samples: readonly KeySample[],
   kind: FlowKind,
@@ -42,7 +67,8 @@ function hotKeys(
   const ofKeys = samples.filter(([, , , , isRange]) => !isRange);
   const sumOf = (some: readonly KeySample[]): number => some.reduce((sum, each) => sum + amountOf(each, kind), 0);
   const total = sumOf(ofKeys);
-  return [...Map.groupBy(ofKeys, ([, key, , , , digest]) => `${key} ${digest}`).values()]
+  const identified = ofKeys.filter(([, , , , , digest]) => digest !== UNKNOWN_DIGEST);
+  return [...Map.groupBy(identified, ([, key, , , , digest]) => `${key} ${digest}`).values()]
     .filter((drawn) => drawn.length >= HOT_SAMPLES_MIN)
     .map((drawn) => ({ sample: drawn[0] as KeySample, amount: sumOf(drawn), share: sumOf(drawn) / total }))
     .filter(({ share }) => share >= HOT_SHARE)

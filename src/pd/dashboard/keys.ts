@@ -2,7 +2,7 @@
  * Reads keys and values for the dashboard, as any client does: raw ones, and the committed state of
  * transactional ones, past their locks. It writes nothing.
  */
-import { EMPTY_BYTES, fromHex, nextKey, TikvError, toHex } from "../../base/index.js";
+import { clusterVersionIn, EMPTY_BYTES, fromHex, nextKey, TikvError, toHex } from "../../base/index.js";
 import { startTimer } from "../../base/timers/index.js";
 import { type Client, connect, type KeyRange, WatchTooOldError } from "../../client/index.js";
 import {
@@ -19,6 +19,7 @@ import {
 } from "../../client/internal.js";
 import { hasExpired, type KeyKind } from "../../format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
+import { PdClient } from "../../pd_client/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
 import { arrayOf, findPage, type KeyQuery, LIST_BYTES } from "./key_search.js";
 import { ValueTexts } from "./values.js";
@@ -39,6 +40,8 @@ export interface KeyReader {
   value(place: KeyPlace, key: Uint8Array): Promise<ValueJson>;
   /** Waits a while for a change of transactional keys after `since`. Without it, the dashboard only polls. */
   changed?(place: KeyPlace, range: KeyRange<Uint8Array>, since: bigint): Promise<ChangedJson>;
+  /** Returns the cluster version of each store by its id; none if PD does not tell. */
+  clusterVersions?(): Promise<ReadonlyMap<number, number>>;
   /** Runs `read` with an administrative client of a keyspace. */
   withAdmin<T>(keyspace: string | undefined, read: (admin: TxnAdmin) => Promise<T>): Promise<T>;
   /** Runs `read` with a client of a keyspace. */
@@ -103,6 +106,12 @@ export class ClientKeyReader implements KeyReader {
       this.followers--;
       await client?.close();
     }
+  }
+
+  async clusterVersions(): Promise<ReadonlyMap<number, number>> {
+    const pd = new PdClient({ endpoints: [this.deps.endpoint()], tls: this.deps.tls });
+    const stores = await pd.getAllStores().finally(() => pd.close());
+    return new Map(stores.ok ? stores.value.map(({ gitHash, id }) => [id, clusterVersionIn(gitHash)]) : []);
   }
 
   private rawValue(keyspace: string | undefined, key: Uint8Array): Promise<ValueJson> {

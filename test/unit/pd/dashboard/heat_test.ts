@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { Prng, toHex, utf8 } from "../../../../src/base/index.js";
 import { WriteBatchBuilder } from "../../../../src/engine/write_batch.js";
 import { dataKey, encodeArrayKey, encodeBytes } from "../../../../src/format/codec/index.js";
-import { boundariesOf, dividedHeat, hottestOf } from "../../../../src/pd/dashboard/heat.js";
+import { boundariesOf, dividedHeat, hottestOf, withCutsMarked } from "../../../../src/pd/dashboard/heat.js";
 import type { HeatJson } from "../../../../src/pd/dashboard/web/types.js";
 import { KeyLoad, SAMPLES_MAX } from "../../../../src/store/storage/flow/key_load.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
@@ -114,6 +114,18 @@ test("a hot key has a row and a name, for five minutes in the list, and no label
   assert.is(alone.lacksStores, undefined);
   timers.advance(5 * MINUTE_MS);
   assert.equal([listed(), load.report("read", MINUTE_MS).samples], [[], []]);
+});
+
+test("a sample of 64 bytes names a key only if its store sends digests", () => {
+  const long = encodeArrayKey(["tenant", "x".repeat(55)]);
+  assert.is(long.length, 65);
+  const [cut, whole] = [toHex(long.subarray(0, 64)), toHex(encodeArrayKey(["hits"]))];
+  const samples = [cut, cut, cut, whole].flatMap((key) => Array.from({ length: 4 }, () => [0, key, 1, 0] as const));
+  const loadsAt = (clusterVersion: number) => [withCutsMarked({ uptime_ms: MINUTE_MS, samples }, clusterVersion)];
+  assert.equal(hottestOf("readKeys", loadsAt(2)).hottest, [{ name: '["hits"]', amount: 4, share: 0.25 }]);
+  assert.is(hottestOf("readKeys", loadsAt(3)).hottest?.length, 2);
+  const { keyNames = {} } = dividedHeat(oneRegion(0), "readKeys", loadsAt(2));
+  assert.not.match(Object.values(keyNames).join(), 'x"]');
 });
 
 test("rows are in order, bounded, and each has a sampled key", () => {
