@@ -8,6 +8,8 @@ import type { Browser, Page } from "playwright-core";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, open as openDatabase } from "../../../../src/open/index.js";
+import { dateTime } from "../../../../src/pd/dashboard/web/text.js";
+import type { QueuesJson } from "../../../../src/pd/dashboard/web/types.js";
 import { NO_DEADLINES, PATIENT } from "../../../support/client/cluster.js";
 import { eventually } from "../../../support/eventually.js";
 import {
@@ -71,6 +73,13 @@ test("long keys that begin alike are not one hot key, and a long counter is name
   assert.match(names.sort()[1] ?? "", /^\["long","x+…$/);
 });
 
+test("a key as long as the cut samples of 0.8.0 is named", async () => {
+  const key = "k".repeat(64);
+  await Promise.all(upTo(1000).map(() => db.get(key)));
+  await open("heat", { of: "readKeys" });
+  await listsFirst(page, key);
+});
+
 test("a search finds what the page shows, in any case and with any quotes", async () => {
   await db.put(["find", "address"], "at 0xdeadbeef");
   await db.put(["find", "bytes"], Uint8Array.of(0xca, 0xfe));
@@ -115,15 +124,31 @@ test("a record is found by its collection and its key", async () => {
   }
 });
 
-test("a long array is shown to its end, and a value that is shortened says so", async () => {
+test("a list from a missing record begins at the next one", async () => {
+  await (await db.json.collection("client", { key: "id" })).batchPut([7, 9].map((id) => ({ id })));
+  await db.batchPut([7, 9].map((id) => ({ key: ["clown", id], value: "" })));
+  for (const [start, first] of [
+    ['["client",8]', '["client","#record",9]'],
+    ['["clown",8]', '["clown",9]'],
+    ['["client","#record",8]', '["client","#record",9]'],
+  ] as const) {
+    await open("keys", { start });
+    await listsFirst(page, first);
+  }
+});
+
+test("a long array is shown to its end, and a value that is shortened or not decoded says so", async () => {
   await db.values.put("array/long", upTo(300));
   await db.values.put("array/vast", new Uint8Array(200_000));
+  await db.values.put("array/many", upTo(25_000));
   await open("keys", { prefix: "array/" });
   await follow(page, "array/long");
   assert.equal((await page.locator(".panel .value").innerText()).match(/\d+/g)?.map(Number), upTo(300));
   assert.not.match(await page.locator(".panel").innerText(), "shortened");
   await follow(page, "array/vast");
   await shows(page, "The value is shortened");
+  await follow(page, "array/many");
+  await shows(page, "cannot decode this value. npm run rutile -- ctl get KEY");
 });
 
 test("large records add no column, and emoji are shown as they are", async () => {
@@ -151,6 +176,27 @@ test("a collection shows its indexes with their state", async () => {
   ]);
 });
 
+test("the list of queues says since when it may lack some, and when it is cut", async () => {
+  let step: QueuesJson = { queues: [], next: undefined, hasKeyspaces: false };
+  await page.route(/api\/queues\?/, (route) => route.fulfill({ json: step }));
+  const nextLoadShows = async (changes: Partial<QueuesJson>, text: string): Promise<void> => {
+    step = { ...step, ...changes };
+    await page.clock.fastForward(3000);
+    await shows(page, text);
+  };
+  await open("queues");
+  await shows(page, "No queue has jobs or schedules.");
+  const firstMs = await page.evaluate<number>("Date.now()");
+  await nextLoadShows({ next: "01" }, `Queues created since ${dateTime(firstMs)} may be missing`);
+  await shows(page, "No queue to show.");
+  await nextLoadShows({ next: undefined }, `Queues created since ${dateTime(firstMs + 3000)} may be missing`);
+  await nextLoadShows({}, "No queue has jobs or schedules.");
+  const queues = upTo(1000).map((i) => ({ key: `${i}`, name: `${i}` }));
+  await nextLoadShows({ next: "01", queues }, "The search has stopped at its limit of queues");
+  await page.goto("about:blank");
+  await page.unrouteAll();
+});
+
 test("queues are found behind any number of keys, and more than fit on a page", async () => {
   await db.batchPut(upTo(1500).map((i) => ({ key: ["order", `A-${i}`], value: "" })));
   // The search skips the records of a collection, but not the keys after them.
@@ -166,11 +212,23 @@ test("queues are found behind any number of keys, and more than fit on a page", 
   await page.unrouteAll();
   await page.clock.fastForward(3000);
   await lists("Queue", '["order"]', '["order","emails"]', '["parcel","labels"]');
-  assert.not.match(await page.locator("main").innerText(), /search/);
+  assert.not.match(await page.locator("main").innerText(), "has not read all keys");
   await Promise.all(upTo(50).map((i) => db.queue(["shard", i]).add("job")));
   await page.reload();
   await follow(page, "Next");
   await lists("Queue", '["shard",47]', '["shard",48]', '["shard",49]');
+});
+
+test("queues whose names do not fit into one URL are listed with their counts", async () => {
+  const names = upTo(50).map((i) => ["a", "я".repeat(250), i]);
+  await Promise.all(names.map((name, i) => db.queue(name).addMany(upTo(1 + (i % 3)).map(() => ({ value: "job" })))));
+  await page.goto("about:blank");
+  await open("queues");
+  await lists("Queue", ...names.map((name) => JSON.stringify(name)));
+  assert.equal(
+    await cellsOf(page, "Waiting"),
+    names.map((_, i) => `${1 + (i % 3)}`),
+  );
 });
 
 test("jobs have a way back and a time of failure, and a mistyped queue is not an empty list", async () => {
@@ -218,7 +276,7 @@ test("a reload and the back button return to the same place, and a link begins a
   await isAt(700);
 });
 
-test("the figures of a frozen server are marked as old within 5 s, until it answers", async () => {
+test("the figures of a frozen server are marked as old within 5.5 s, until it answers", async () => {
   await page.goto("about:blank");
   await open("overview");
   await page.locator("#state", { hasText: "The store answers" }).waitFor();

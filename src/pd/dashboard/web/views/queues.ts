@@ -11,9 +11,10 @@ import {
 } from "../answers.js";
 import { type Child, h } from "../dom.js";
 import { filterForm } from "../form.js";
-import type { Page, Query, View } from "../page.js";
+import { type Page, type Query, queryText, type View } from "../page.js";
 import { asking, type Column, pager, table, textLines, withCommands } from "../parts.js";
 import { QueueFinder } from "../queue_search.js";
+import { dateTime } from "../text.js";
 import type { JobsJson, QueueCountsJson } from "../types.js";
 import { counted, drawJobs, hrefTo, jobsQuery, STATE_NAMES, STATES } from "./jobs.js";
 
@@ -21,12 +22,15 @@ import { counted, drawJobs, hrefTo, jobsQuery, STATE_NAMES, STATES } from "./job
 interface Listed extends QueueCountsJson {
   readonly names: readonly string[];
   readonly total: number;
-  readonly state: QueueFinder["state"];
+  /** Why queues may be missing. */
+  readonly note: string | undefined;
 }
 
 const FIELDS = [{ name: "queue", label: "Queue", placeholder: 'mails or ["mails","eu"]' }];
 /** As many as the server counts for one answer. */
 const PAGE_QUEUES = 50;
+/** Of the names in the URL of one request. PD takes 64 KiB, but proxies often only 8 KiB. */
+const NAMES_LENGTH_MAX = 7000;
 const SEARCH_NOTES = {
   searching: "The search has not read all keys yet, so queues may be missing. It continues while this page is open.",
   cut: "The search has stopped at its limit of queues. Name a queue that is missing, or use `rutile ctl queue`.",
@@ -42,17 +46,31 @@ function listQuery(page: Page): Query & { readonly from: number } {
   return { ...keyspaceIn(page), from: Math.max(0, Math.trunc(Number(page.query.get("from"))) || 0) };
 }
 
+function noteOf({ missingSinceMs, state }: QueueFinder): string | undefined {
+  if (state !== "complete") return SEARCH_NOTES[state];
+  if (missingSinceMs === undefined) return undefined;
+  return `Queues created since ${dateTime(missingSinceMs)} may be missing, because the search reads many keys.`;
+}
+
+/** Asks for as many names as fit into a URL, but at least one, and then for the rest. */
+async function countsOf(page: Page, names: readonly string[]): Promise<QueueCountsJson> {
+  let count = Math.min(1, names.length);
+  while (count < names.length && queryText({ queue: names.slice(0, count + 1) }).length <= NAMES_LENGTH_MAX) count++;
+  const first = await page.get<QueueCountsJson>("queue-counts", { ...keyspaceIn(page), queue: names.slice(0, count) });
+  if (count === names.length) return first;
+  return { ...first, counts: [...first.counts, ...(await countsOf(page, names.slice(count))).counts] };
+}
+
 async function listQueues(page: Page): Promise<Listed> {
   const { from, keyspace } = listQuery(page);
   if (search.keyspace !== keyspace) search = new QueueFinder(keyspace);
   await search.advance(page);
-  const { queues, state } = search;
+  const [queues, note] = [search.queues, noteOf(search)];
   const names = queues.slice(from, from + PAGE_QUEUES).map(({ name }) => name);
-  const counts = await page.get<QueueCountsJson>("queue-counts", { keyspace, queue: names });
-  return { ...counts, names, total: queues.length, state };
+  return { ...(await countsOf(page, names)), names, total: queues.length, note };
 }
 
-function drawQueues(page: Page, { countedMax, counts, names, state: searchState, total }: Listed): Child {
+function drawQueues(page: Page, { countedMax, counts, names, note, total }: Listed): Child {
   const rows = names.map((name, at) => ({ name, jobs: counts[at] }));
   const columns: Column<(typeof rows)[number]>[] = [
     {
@@ -67,7 +85,7 @@ function drawQueues(page: Page, { countedMax, counts, names, state: searchState,
     })),
   ];
   const { from } = listQuery(page);
-  const none = searchState === "complete" && total === 0 ? "No queue has jobs or schedules." : "No queue to show.";
+  const none = note === undefined && total === 0 ? "No queue has jobs or schedules." : "No queue to show.";
   return [
     keyspaceChoice(page, "queues", keyspaces),
     table("Queues", columns, rows, ({ name }) => name, none),
@@ -75,7 +93,7 @@ function drawQueues(page: Page, { countedMax, counts, names, state: searchState,
       Previous: from > 0 && hrefTo(page, { from: Math.max(0, from - PAGE_QUEUES) }),
       Next: from + PAGE_QUEUES < total && hrefTo(page, { from: from + PAGE_QUEUES }),
     }),
-    searchState !== "complete" && h("p", { class: "muted small" }, withCommands(SEARCH_NOTES[searchState])),
+    note !== undefined && h("p", { class: "muted small" }, withCommands(note)),
     filterForm(page, FIELDS, "Show", (filters) => hrefTo(page, filters)),
   ];
 }
