@@ -2,8 +2,8 @@
 import { type Child, h, update } from "./dom.js";
 import { FocusKeeper } from "./focus.js";
 import { resetFields } from "./form.js";
-import { learnKeyNames, learnNames, storeName } from "./names.js";
-import { outageNotice, outageTitle, silenceNotice } from "./outage.js";
+import { learnKeyNames, learnNames, runnable, storeName } from "./names.js";
+import { lossNotice, outageNotice, outageTitle, silenceNotice } from "./outage.js";
 import { type Page, type Query, queryText, type View } from "./page.js";
 import { badge, withAddresses } from "./parts.js";
 import { ScrollKeeper } from "./scroll.js";
@@ -15,7 +15,10 @@ import type { ErrorJson, KeyNames, LoadJson, OverviewJson, ToleranceJson } from 
 const TICK_MS = 250;
 /** A dead store shows within 5 s: this, and the time in which it must answer the server. */
 const OVERVIEW_MS = 2000;
-/** PD waits 2 s for a frozen store. If the overview takes longer than this, the figures are marked as old. */
+/**
+ * PD waits 2 s for a frozen store. If the overview takes longer than this, the figures are marked as old. A frozen PD
+ * thus shows within 5.5 s: OVERVIEW_MS, this, and a tick after each.
+ */
 const LATE_MS = 3000;
 const LOAD_MS = 2000;
 /** Five minutes. */
@@ -47,7 +50,8 @@ async function ask<T>(name: string, query: Query, signal: AbortSignal): Promise<
     signal: AbortSignal.any([signal, late]),
   });
   // Node refuses a long URL by itself, with no body.
-  if (answer.status === 431) throw new Error("the key or filter is too long for the dashboard, so use rutile ctl");
+  if (answer.status === 431)
+    throw new Error(`the key or filter is too long for the dashboard, so use ${runnable("rutile ctl")}`);
   const body: unknown = await answer.json();
   if (!answer.ok) throw new Error((body as ErrorJson).error);
   learnKeyNames(body as KeyNames);
@@ -159,6 +163,7 @@ export class App implements Page {
       h("div", {}, silence !== undefined && silenceNotice(silence)),
       h("div", {}, current && unavailable && outageNotice(unavailable, current.stores)),
       h("div", {}, current && verdict && isTroubled(verdict) && toleranceNotice(current, verdict)),
+      h("div", {}, current && this.verdictTask.failure !== undefined && lossNotice(current)),
       h("h1", {}, view.title),
       h("div", {}, silence === undefined && this.problem(), failed && oldNotice(failed)),
       h("div", { class: failed && "old" }, view.draw(this)),

@@ -1,10 +1,10 @@
 /** Says that PD is silent, or which keys cannot be read, and what to do. It stands above every view. */
 import { type Child, h } from "./dom.js";
-import { storeName } from "./names.js";
+import { isMissed, storeName } from "./names.js";
 import { hrefOf } from "./page.js";
 import { boundary, withAddresses, withCommands } from "./parts.js";
 import { count, whole } from "./text.js";
-import type { StoreJson, UnavailableJson } from "./types.js";
+import type { OverviewJson, StoreJson, UnavailableJson } from "./types.js";
 
 /** The stores of `rutile up` are on PD's machine, and have no hosts to lose. */
 const IF_GONE = " Only if the data is permanently lost, use `rutile ctl host recover`.";
@@ -43,6 +43,14 @@ export function silenceNotice(reason: string): Child {
     h("strong", {}, "PD does not answer: ", withAddresses(reason), "."),
     h("p", {}, withCommands(advice)),
   );
+}
+
+/** Names the lost stores that the notice of an outage does not. It stands in for a verdict that PD has not given. */
+export function lossNotice({ regions, stores }: OverviewJson): Child {
+  const lost = stores.filter(({ id }) => isMissed(id) && !regions.unavailable?.stores.includes(id));
+  if (lost.length === 0) return undefined;
+  const who = `${lost.map(({ id }) => storeName(id)).join(", ")} ${lost.length === 1 ? "does" : "do"}`;
+  return h("p", { id: "loss", class: "notice bad" }, `${who} not answer. `, withCommands(howToStart(lost)));
 }
 
 function reasons({ regions, stores, withoutMajority }: UnavailableJson, all: readonly StoreJson[]): Child {

@@ -6,7 +6,7 @@ import { badge, PORTLESS, withAddresses, withCommands } from "./parts.js";
 import type { OverviewJson, ToleranceJson } from "./types.js";
 
 /** The kinds of findings that follow from dead stores, or whose advice cannot be followed without a majority. */
-const TOLD_BY_OUTAGE = ["majority", "down", "behind", "layout"];
+const TOLD_BY_OUTAGE = ["majority", "behind", "layout"];
 
 /** Having few hosts is a choice, and no reason for alarm. */
 export function isTroubled({ findings }: ToleranceJson): boolean {
@@ -31,16 +31,27 @@ export function toleranceBadge(verdict: ToleranceJson): Child {
   return badge(verdict.may_fail ? "good" : ifNot, titleOf(verdict));
 }
 
+/** Returns whether a finding names no members but these stores. */
+function isOnlyAbout(text: string, ids: readonly number[]): boolean {
+  // The text of a "down" finding lists its members as "store 4", "PD name" and "etcd".
+  const members = [...text.matchAll(/(?<=\(|, )(?:store (\d+)|PD |etcd)/g)];
+  return members.every(([, id]) => ids.includes(Number(id)));
+}
+
 /** Returns the findings to show. Dead stores get one notice, with one advice. */
 function findingsToTell({ regions, stores }: OverviewJson, { findings }: ToleranceJson): ToleranceJson["findings"] {
+  const named = regions.unavailable?.stores ?? [];
   // The verdict may be the first to know.
-  const lacksMajority =
-    Boolean(regions.unavailable?.withoutMajority) || findings.some(({ kind }) => kind === "majority");
-  if (lacksMajority) return findings.filter(({ kind }) => !TOLD_BY_OUTAGE.includes(kind));
+  const lacksMajority = named.length > 0 || findings.some(({ kind }) => kind === "majority");
+  const untold = findings.filter(({ kind, text }) =>
+    kind === "down"
+      ? named.length === 0 || !isOnlyAbout(text, named)
+      : !(lacksMajority && TOLD_BY_OUTAGE.includes(kind)),
+  );
   const lost = stores.filter(({ id }) => isMissed(id));
-  if (!areOfUp(lost)) return findings;
+  if (!areOfUp(lost)) return untold;
   // PD's advice is for hosts.
-  return findings
+  return untold
     .filter(({ kind }) => kind !== "layout")
     .map((finding) => (finding.kind === "down" ? { ...finding, advice: howToStart(lost) } : finding));
 }

@@ -12,10 +12,12 @@ import * as assert from "uvu/assert";
 import { EMPTY_BYTES, toHex, utf8 } from "../../../../src/base/index.js";
 import { connect } from "../../../../src/client/index.js";
 import { encodeArrayKey, keyFromRaw } from "../../../../src/format/codec/index.js";
+import type { PdView } from "../../../../src/pd/index.js";
+import { hostFindings } from "../../../../src/pd/tolerance/findings.js";
 import { eventually } from "../../../support/eventually.js";
 import { browserPresent, DESKTOP, launchBrowser, newPage, PHONE, shows } from "../../../support/page/browser.js";
 import { regionOf, regionsOf } from "../../../support/page/regions.js";
-import { viewOf, withPage } from "../../../support/page/served.js";
+import { storeOf, viewOf, withPage } from "../../../support/page/served.js";
 import { ANY_PORTS, Rutile } from "../../../support/process/rutile.js";
 import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
@@ -234,7 +236,7 @@ test("the panel shows the longest key of a store, and says why it cannot show a 
   const page = await open(context, `keys?kind=raw&at=${hex}&key=${hex}`);
   await page.locator(".panel", { hasText: "of the longest key" }).waitFor();
   await open(context, `keys?kind=raw&key=${hex.repeat(8)}`);
-  await page.locator("[role=alert]", { hasText: "too long for the dashboard" }).waitFor();
+  await page.locator("[role=alert]", { hasText: "too long for the dashboard, so use npm run rutile -- ctl" }).waitFor();
   await page.goto("about:blank");
   await client.delete(key);
   context.problems.length = 0;
@@ -293,6 +295,51 @@ test("pauses and temporary settings show with the commands that end them", async
   await shows(page, "balance-leader-scheduler is paused for more than a year");
   await shows(page, "npm run rutile -- ctl scheduler resume balance-leader-scheduler");
   await shows(page, "schedule.max-merge-region-size = 0. To end that now: npm run rutile -- ctl config end-temporary");
+});
+
+/** Returns a view of five stores, of which the first three hold the replicas. */
+function viewWithLost(lost: readonly number[], regions = regionsOf(2)): PdView {
+  const stores = [1, 2, 3, 4, 5].map((id) => storeOf(id));
+  const surveyed = stores.map((store) => {
+    return { store, health: "unknown", isLost: lost.includes(store.id), leaderless: new Set<number>() } as const;
+  });
+  return { ...viewOf({ stores, regions }), survey: async () => surveyed };
+}
+
+test("during an outage, members that its notice does not name are still told", (context) => {
+  const down = { h1: ["store 1"], h2: ["store 2", "PD two"], h4: ["store 4"], h6: ["etcd"] };
+  const replicas = { lost: 2 } as Parameters<typeof hostFindings>[3];
+  const findings = Object.entries(down).flatMap(([host, titles]) => {
+    const roles = titles.map((title) => ({ title, host, isDown: true }));
+    return hostFindings(host, roles, 0, replicas);
+  });
+  const verdict = async () => ({ may_fail: false, findings, hosts: [] });
+  return withPage({ ...viewWithLost([1, 2, 4]), verdict }, async (address) => {
+    const page = await open(context, "overview", address);
+    await shows(page, "without Store 1, Store 2.");
+    assert.equal((await page.locator("#tolerance").innerText()).match(/\bh\d/g), ["h2", "h4", "h6"]);
+    await page.goto("about:blank");
+  });
+});
+
+test("a lost store is named without PD's verdict, and hides only the problems of its own replicas", (context) => {
+  const regions = regionsOf(3).map((region, at) => {
+    const peers = region.meta.peers.slice(at, at + 1);
+    return { ...region, pendingPeers: peers, downPeers: peers.map((peer) => ({ peer, seconds: 60n })) };
+  });
+  const view = {
+    ...viewWithLost([1], regions),
+    problemsOf: () => ["down-peer", "pending-peer"],
+    verdict: () => Promise.reject(new Error("no verdict")),
+  };
+  return withPage(view, async (address) => {
+    const page = await open(context, "overview", address);
+    await page.locator("#loss", { hasText: "Store 1 does not answer. To start it" }).waitFor();
+    await shows(page, "2 Regions with a replica that is down");
+    await shows(page, "2 Regions with a replica that lags behind");
+    await page.goto("about:blank");
+    context.problems.length = 0;
+  });
 });
 
 test("10,000 regions are pages of 50", (context) =>

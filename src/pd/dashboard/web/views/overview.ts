@@ -1,7 +1,7 @@
 /** The cluster at a glance: what is wrong, the main figures, and each store. */
 import type { Child } from "../dom.js";
 import { h } from "../dom.js";
-import { isMissed, runnable, storeName } from "../names.js";
+import { runnable, storeName } from "../names.js";
 import { hrefOf, type Page, type View } from "../page.js";
 import { asking, tile, withAddresses, withoutScheme } from "../parts.js";
 import { ratesOf } from "../rates.js";
@@ -12,8 +12,6 @@ import { storeTable } from "./stores.js";
 
 const YEAR_MS = 365 * 86_400_000;
 const FIRST_KEY_POLL_MS = 5000;
-/** The problems that a lost store gives each of its Regions. */
-const OF_LOST_STORES = ["down-peer", "pending-peer"];
 
 /** The first key of the cluster, or none; undefined where that is not known. */
 let first: KeysJson | undefined;
@@ -36,9 +34,7 @@ function problemsOf({ regions, stores }: OverviewJson): Child {
     .map(({ id, statusAddress }) =>
       h("p", { class: "notice bad" }, withAddresses(`${storeName(id)} does not answer at ${statusAddress}.`)),
     );
-  const hasLoss = stores.some(({ id }) => isMissed(id));
-  const problems = Object.entries(regions.problems).filter(([name]) => !(hasLoss && OF_LOST_STORES.includes(name)));
-  const wrong = problems.map(([name, number]) =>
+  const wrong = Object.entries(regions.problems).map(([name, number]) =>
     h(
       "p",
       { class: "notice warn" },
