@@ -60,7 +60,7 @@ function scoreOf(stats: StoreStatus | undefined, sizeMiB: number, deltaMiB: numb
 /**
  * Returns the free GiB after a change by `deltaMiB`, at the store's own ratio of disk space to size. PD ignores one
  * that at least halves or doubles the used space, so a large region would move back and forth. Here a decrease always
- * counts, which rules that out. The ratio of a nearly empty store says nothing about a large increase.
+ * counts. The ratio of a nearly empty store says nothing about a large increase.
  */
 function availableAfter(stats: StoreStatus | undefined, sizeMiB: number, deltaMiB: number): number {
   const available = Number(stats?.available ?? 0n) / GIB;
